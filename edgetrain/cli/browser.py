@@ -1,6 +1,7 @@
 """Drives this machine's Chromium."""
 
 import io
+import re
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -13,11 +14,14 @@ from edgetrain.errors import ExtraMissing
 from edgetrain.installation import extra_command
 
 if TYPE_CHECKING:
-    from playwright.sync_api import Browser
+    from playwright.sync_api import Browser, BrowserType
 
 #: The programs that are looked for on the PATH, in this order.
 PROGRAMS: Final = ("chromium", "chromium-browser", "google-chrome")
 FRAMES_A_SECOND: Final = 5
+#: Chromium prepares its address bar's menus and a spare process for every context, even without a screen. They take three quarters of a
+#: new context's processor time. A browser ignores names that it does not know.
+UNUSED_FEATURES: Final = ("WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess")
 
 
 def find_browser() -> str | None:
@@ -50,13 +54,23 @@ def browser(program: str, *, camera: bytes | None = None) -> "Iterator[Browser]"
     from playwright.sync_api import sync_playwright
 
     with tempfile.TemporaryDirectory() as scratch, sync_playwright() as driver:
-        # Without the option, a headless browser emulates a graphics card.
-        arguments = ["--disable-gpu", *_camera(Path(scratch), camera)]
+        # Without the first option, a headless browser emulates a graphics card.
+        arguments = ["--disable-gpu", _disabled_features(driver.chromium, program), *_camera(Path(scratch), camera)]
         running = driver.chromium.launch(executable_path=program, args=arguments)
         try:
             yield running
         finally:
             running.close()
+
+
+def _disabled_features(chromium: "BrowserType", program: str) -> str:
+    """Return the option that disables `UNUSED_FEATURES` in addition to those that Playwright disables.
+
+    Chromium reads only the last such option. Playwright does not publish its list, so this function asks a browser for it.
+    """
+    with chromium.launch(executable_path=program, args=["--disable-gpu"]) as running:
+        command = running.new_browser_cdp_session().send("SystemInfo.getInfo")["commandLine"]
+    return "--disable-features=" + ",".join([*re.findall(r"--disable-features=(\S+)", command), *UNUSED_FEATURES])
 
 
 def _camera(folder: Path, picture: bytes | None) -> list[str]:
