@@ -248,6 +248,8 @@ def see(site: Site, tokens_of: Callable[[str], str], watch: Watch, new_context: 
         context.add_init_script(SEED % (json.dumps(site.url), json.dumps(TOKENS), json.dumps(json.dumps(kept))))
         page = TestedPage(context.new_page(), site.url, watch)
         page.open()
+        # The app fetches its settings after the page has loaded, and shows one of these when it has started.
+        page.page.locator("#welcome:visible, #sign-out:visible").wait_for()
         return page
 
     return go
