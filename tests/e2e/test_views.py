@@ -16,6 +16,8 @@ FOLDER = PROJECT / "build" / "e2e"
 AXE = PROJECT / "web" / "node_modules" / "axe-core" / "axe.min.js"
 #: WCAG 2.2, levels A and AA, and axe's best practices.
 RULES = {"runOnly": ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]}
+#: All elements are checked, but only violations are described in full: describing the others takes longer than checking them.
+OPTIONS = {**RULES, "resultTypes": ["violations"]}
 SCHEMES = ("light", "dark")
 
 
@@ -43,11 +45,12 @@ class Looking:
 
 def axe(page: Page) -> list[str]:
     """Return axe's findings for the current page in both colour schemes."""
-    page.evaluate(AXE.read_text())
+    if not page.evaluate("() => 'axe' in window"):
+        page.evaluate(AXE.read_text())
     findings = []
     for scheme in SCHEMES:
         page.emulate_media(color_scheme=scheme)
-        found = page.evaluate(f"() => axe.run(document, {json.dumps(RULES)})")
+        found = json.loads(page.evaluate("options => axe.run(document, options).then(JSON.stringify)", OPTIONS))
         assert found["passes"], "axe has looked at nothing"
         nodes = ((violation["id"], node) for violation in found["violations"] for node in violation["nodes"])
         findings += [f"{scheme}: {rule}: {node['html']}" for rule, node in nodes]
