@@ -17,11 +17,20 @@ if TYPE_CHECKING:
 BOOTSTRAP: Final = "/cdk-bootstrap/hnb659fds/version"
 #: Minimum version that the templates require.
 BOOTSTRAP_VERSION: Final = 6
-#: AWS services that the application uses; not every region has all of them.
-SERVICES: Final = (
-    *("s3", "dynamodb", "lambda", "stepfunctions", "apigatewayv2", "cognito-idp", "sagemaker", "cloudwatch", "logs"),
-    *("cloudformation", "ecr"),
-)
+#: AWS services that the application uses -> their names in botocore's list of endpoints. Not every region has all of them.
+SERVICES: Final = {
+    "s3": "s3",
+    "dynamodb": "dynamodb",
+    "lambda": "lambda",
+    "stepfunctions": "states",
+    "apigatewayv2": "apigateway",
+    "cognito-idp": "cognito-idp",
+    "sagemaker": "api.sagemaker",
+    "cloudwatch": "monitoring",
+    "logs": "logs",
+    "cloudformation": "cloudformation",
+    "ecr": "api.ecr",
+}
 PARTITION: Final = "aws"
 #: Code of Lambda's quota of concurrent executions, and part of the name of SageMaker's quota of serverless concurrency.
 LAMBDA_QUOTA: Final = "L-B99A9384"
@@ -88,10 +97,19 @@ def _region(connection: "Connection") -> Finding:
     if session.get_partition_for_region(region) != PARTITION:
         found = f"{region} is not in the partition {PARTITION}"
         return fail("region", found, "choose a region of the commercial partition")
-    missing = [service for service in SERVICES if region not in session.get_available_regions(service)]
+    missing = missing_services(region)
     if missing:
         return warn("region", f"{region} may not offer {', '.join(missing)}", "choose another region, or ask AWS")
     return ok("region", region)
+
+
+def missing_services(region: str) -> list[str]:
+    """Return the services that have no endpoint in a region. boto3's own function would load each service's whole description."""
+    from botocore.loaders import create_loader
+    from botocore.regions import EndpointResolver
+
+    endpoints = EndpointResolver(create_loader().load_data("endpoints"))
+    return [service for service, name in SERVICES.items() if region not in endpoints.get_available_endpoints(name)]
 
 
 def _credentials(connection: "Connection") -> Finding:

@@ -328,3 +328,11 @@ def test_it_checks_the_defaults_of_a_deployment() -> None:
     wanted = account.Wanted()
     assert (wanted.serverless_concurrency, wanted.endpoints) == (DEFAULT_CONCURRENCY, len(DEFAULT_TASKS.split(",")))
     assert wanted.training_instance == DEFAULT_INSTANCE
+
+
+def test_the_services_of_a_region_are_those_that_boto3_lists():
+    session = boto3.Session()
+    offered = {service: session.get_available_regions(service) for service in account.SERVICES}
+    assert all(REGION in regions for regions in offered.values())
+    assert account.missing_services(REGION) == []
+    assert account.missing_services("eu-central-99") == list(offered)
