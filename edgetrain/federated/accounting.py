@@ -114,6 +114,7 @@ def _lower_bound(rounds: tuple[Counted, ...], delta: float) -> float:
     return min(by_orders, _epsilon(by_losses, rounds, delta))
 
 
+@lru_cache(maxsize=256)
 def _by_orders(rounds: tuple[Counted, ...], delta: float) -> float:
     return _epsilon(_library().rdp.RdpAccountant(ORDERS), rounds, delta)
 
