@@ -1,5 +1,6 @@
 """Run the embedded cloud as a process: start it, find it, stop it."""
 
+import gc
 import json
 import os
 import signal
@@ -26,6 +27,8 @@ DEFAULT_PORT: Final = 4566
 PID_FILE: Final = "cloud.pid"
 LOCK_FILE: Final = "cloud.lock"
 LOG_FILE: Final = "cloud.log"
+#: Thresholds of the garbage collector. Full collections are rare, because most objects are modules and service models, which stay.
+COLLECTIONS: Final = (2000, 10, 50)
 #: Timeouts in seconds: for a start, including the restoration of data, and for a stop before the process is killed.
 START_SECONDS: Final = 300.0
 STOP_SECONDS: Final = 15.0
@@ -330,6 +333,7 @@ def main(arguments: list[str]) -> int:
     """Run a cloud that reports to the process that started it."""
     import logging
 
+    gc.set_threshold(*COLLECTIONS)
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     logging.getLogger("botocore").setLevel(logging.WARNING)
     data_dir, port = Path(arguments[0]), int(arguments[1])
@@ -348,6 +352,7 @@ def main(arguments: list[str]) -> int:
     except (CloudAlreadyRunning, PortInUse, StoreUnreadable) as error:
         tell({"error": type(error).__name__, "fact": error.fact, "remedy": error.remedy})
         return 2
+    gc.freeze()  # the cloud has closed its files; Python would spend another second freeing its objects
     return 0
 
 
