@@ -74,15 +74,25 @@ demo-edge: $(PACKAGES) $(WEB_NPM) ## demonstrate training in browsers and phones
 demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: train, serve, correct, retrain, update (build/demo-central)
 	$(BIN)/edgetrain demo-central --out build/demo-central
 
+# Each part of `make test` is one process, so that it imports its libraries and deploys its cloud once. The longest parts come first.
+PYTEST_PARTS := $(addprefix part-,integration unit e2e faults cli infrastructure)
+# One more than there are processors, because tests also wait.
+JOBS ?= $(shell expr $$(nproc) + 1)
+
 .PHONY: test
 test: $(INSTALLED) ## run the application's tests (not included: test-walkthroughs, test-localcloud)
+	@echo "edgetrain: running the tests in parts, $(JOBS) at a time. Each part prints its results when it ends, after some minutes."
+	@$(MAKE) --no-print-directory --jobs=$(JOBS) --output-sync=target --keep-going $(PYTEST_PARTS) part-web
+
+.PHONY: $(PYTEST_PARTS) part-web
+TESTS = tests/$*
+part-integration: TESTS = tests/integration --ignore=tests/integration/cli
+part-cli: TESTS = tests/integration/cli
+$(PYTEST_PARTS): part-%: $(INSTALLED)
+	$(if $(COVERED),COVERAGE_FILE=.coverage.$* )$(BIN)/python -m pytest --quiet $(COVERED) $(TESTS)
+
+part-web: $(INSTALLED)
 	$(WEB) test
-	$(BIN)/python -m pytest -n 2 --dist loadfile $(COVERED) tests/unit
-	@# There are three processes, because much of the time is waiting. The longest files come first, so that no process waits at the end.
-	$(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder $(COVERED) tests/faults tests/integration tests/infrastructure
-	@# A separate command with clouds of its own, because the pages show the runs and models of all other tests. Besides, while Playwright
-	@# drives a browser, no other test of the process can run an event loop.
-	$(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder $(COVERED) tests/e2e
 
 .PHONY: test-walkthroughs
 test-walkthroughs: $(INSTALLED) ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
@@ -96,7 +106,8 @@ test-localcloud: $(PACKAGES) ## run the tests of the embedded cloud (localcloud/
 .PHONY: coverage
 coverage: $(INSTALLED) ## run `make test`, and measure the coverage (the unit tests take twice as long)
 	$(BIN)/coverage erase
-	$(MAKE) test COVERED="--cov --cov-append --cov-report="
+	$(MAKE) test COVERED="--cov --cov-report="
+	$(BIN)/coverage combine
 	$(BIN)/coverage report
 
 .PHONY: test-unit

@@ -7,8 +7,6 @@ from pathlib import Path
 import pytest
 from hypothesis import settings
 from pytest_socket import disable_socket, enable_socket
-from xdist.remote import Producer
-from xdist.scheduler import LoadFileScheduling
 
 from localcloud.moto_app import SETTINGS
 from tests.session_cloud import api, cloud
@@ -21,11 +19,6 @@ os.environ.update(SETTINGS)
 
 KINDS = ("unit", "infrastructure", "integration", "e2e", "faults", "walkthroughs")
 HERE = Path(__file__).parent
-#: Folders whose files modify a shared cloud, or need the same programs, so that one process runs them all. Elsewhere, one process runs each
-#: file.
-TOGETHER = ("tests/integration/cli", "tests/unit/tasks/lowering")
-#: Tests that take longest. If one process began with them last, the others would wait for it.
-LONGEST = (*TOGETHER, "tests/e2e/test_learn.py", "tests/e2e/test_views.py")
 
 # TensorFlow keeps millions of objects, and Python would look through them for garbage a tenth of the time.
 gc.set_threshold(50_000, 20, 50)
@@ -52,21 +45,7 @@ def kind_of(path: Path) -> str:
     return path.relative_to(HERE).parts[0]
 
 
-class Files(LoadFileScheduling):
-    """Runs all tests of a file, or of a folder whose files belong together, in one process."""
-
-    def _split_scope(self, nodeid: str) -> str:
-        file = super()._split_scope(nodeid)
-        return next((folder for folder in TOGETHER if file.startswith(f"{folder}/")), file)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Files | None:
-    return Files(config, log) if config.getvalue("dist") == "loadfile" else None
-
-
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    items.sort(key=lambda item: not item.nodeid.startswith(LONGEST))
     for item in items:
         if not item.path.is_relative_to(HERE):
             continue
