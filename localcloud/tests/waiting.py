@@ -5,14 +5,16 @@ from collections.abc import Callable
 from typing import TypeVar
 
 PAUSE_SECONDS = 0.01
+#: For conditions that send requests and stay true: quick polling would take a processor from the work that the test waits for.
+LONG_PAUSE = 0.2
 T = TypeVar("T")
 
 
-def eventually(condition: Callable[[], T], what: str, seconds: float = 60.0) -> T:
+def eventually(condition: Callable[[], T], what: str, seconds: float = 60.0, *, pause: float = PAUSE_SECONDS) -> T:
     """Return the first true result of `condition`. The test fails if there is none within a minute."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         if answer := condition():
             return answer
-        time.sleep(PAUSE_SECONDS)
+        time.sleep(pause)
     raise AssertionError(f"not so after {seconds} s: {what}")

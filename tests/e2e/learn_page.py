@@ -5,14 +5,14 @@ from typing import Any
 from playwright.sync_api import Request
 
 from edgetrain.cli.learn_page import LearnPage
-from localcloud.tests.waiting import eventually
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.integration.federation.conftest import TASK, Player
 
 
 def start_open(player: Player, run_id: str, *, task: str = TASK, **run_input: Any) -> str:
     """Start a run, and wait until its first round accepts browsers. A browser that asks earlier only retries after half a minute."""
     run = player.start(run_id, task=task, rounds=1, device_wait_seconds=120, **run_input)
-    eventually(lambda: player.federation.tickets.opened(task, run_id), f"{run_id} has an open round")
+    eventually(lambda: player.federation.tickets.opened(task, run_id), f"{run_id} has an open round", pause=LONG_PAUSE)
     return run
 
 

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import tomllib
+from functools import cache
 from importlib.metadata import packages_distributions, requires
 from pathlib import Path
 
@@ -50,6 +51,7 @@ def closure(name: str) -> set[str]:
     return found
 
 
+@cache
 def absent() -> str:
     """Return the import names that only extras install."""
     core = closure("edgetrain")

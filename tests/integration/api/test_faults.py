@@ -14,7 +14,7 @@ from edgetrain.cli.photographs import photograph
 from edgetrain.client.feedback import connect_feedback
 from edgetrain.errors import ApiUnavailable
 from edgetrain.local import process
-from localcloud.tests.waiting import eventually
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.deployed_devices import enrolled_device
 from tests.session_cloud import throttled_function
 
@@ -69,7 +69,7 @@ def test_the_endpoint_dies(api, detect):
         server.kill()
     reply = detect()  # the failure is either detected now, or already repaired
     assert reply.status_code == 200 or is_ours(reply, reply.json()["error"]["code"])
-    eventually(lambda: detect().status_code == 200, "it has recovered")
+    eventually(lambda: detect().status_code == 200, "it has recovered", pause=LONG_PAUSE)
     assert whole(before, stored(api))
 
 
@@ -85,7 +85,7 @@ def test_the_endpoint_hangs(api, detect):
             os.kill(connection.pid, signal.SIGCONT)
     assert is_ours(reply, "too_slow")
     assert reply.elapsed.total_seconds() < limits.HTTP_API_TIMEOUT_SECONDS
-    eventually(lambda: detect().status_code == 200, "it has recovered")
+    eventually(lambda: detect().status_code == 200, "it has recovered", pause=LONG_PAUSE)
     assert whole(before, stored(api))
 
 

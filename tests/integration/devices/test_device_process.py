@@ -23,7 +23,7 @@ from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.feedback import FeedbackStore
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.tasks import objects
-from localcloud.tests.waiting import eventually
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.session_cloud import PROJECT, DeployedApi
 
 TASK = "porch"
@@ -136,7 +136,7 @@ def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
     with machine.running() as program:
         result = machine.look("chelsea", "cat.png")
         assert (result["version"], result["detections"][0][0]) == (first, 7)
-        (row,) = eventually(lambda: list(feedback.rows(TASK)), "the picture arrives")
+        (row,) = eventually(lambda: list(feedback.rows(TASK)), "the picture arrives", pause=LONG_PAUSE)
         listed = machine.listed()
         assert (row.source, row.model_version) == (f"device:{listed['device']}", first)
         program.send_signal(signal.SIGKILL)
@@ -151,7 +151,9 @@ def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
         bad = publish(api, objects.GOLDEN.model_copy(update={"detections": ((3, 0.9, 0.1, 0.1, 0.2, 0.2),)}))
         machine.json("models", "rollout", TASK, str(bad))
         machine.says(f"rejected version {bad}: the detections in golden.jpg are")
-        eventually(lambda: (found := fleet.rollout(TASK)) and found.state == "HALTED", "the roll-out halts")
+        eventually(
+            lambda: (found := fleet.rollout(TASK)) and found.state == "HALTED", "the roll-out halts", pause=LONG_PAUSE
+        )
         assert machine.look("coffee", "cup.png")["version"] == second
 
         machine.edgetrain("devices", "revoke", "porch")

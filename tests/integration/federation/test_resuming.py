@@ -202,7 +202,9 @@ def _parts(player: Player, started: StartedRun) -> Iterator[dict[str, Any]]:
     """List the executions that continue this one's run, in order."""
     machine = player.federation.outputs.state_machine_arn
     listed = player.steps.list_executions(stateMachineArn=machine)["executions"]
-    for execution in sorted(listed, key=lambda execution: execution["startDate"]):
+    began = player.steps.describe_execution(executionArn=started.execution_arn)["startDate"]
+    later = (execution for execution in listed if execution["startDate"] >= began)
+    for execution in sorted(later, key=lambda execution: execution["startDate"]):
         described = player.steps.describe_execution(executionArn=execution["executionArn"])
         given = json.loads(described["input"])  # other executions in the cloud may not be runs
         if isinstance(given, dict) and given.get(STARTED_BY) == started.execution_arn:

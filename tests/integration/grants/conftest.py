@@ -14,7 +14,7 @@ from edgetrain.edge.api import DeviceApi
 from edgetrain.errors import ApiRefused
 from localcloud.iam.authoriser import Observed
 from localcloud.iam.composed import read_observations
-from localcloud.tests.waiting import eventually
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.deployed_devices import bring_update, enrolled_device, read_files
 from tests.integration.federation.conftest import PATIENCE_SECONDS, TASK, Player, player
 from tests.integration.grants.roles import Roles
@@ -80,6 +80,7 @@ def comes_to_its_end(player: Player, device: DeviceApi, name: str) -> bool:
             lambda: _takes_part(device) or player.ended(arn),
             "the device has sent its update, or the run has ended",
             PATIENCE_SECONDS,
+            pause=LONG_PAUSE,
         )
         ended = player.wait(arn)
     reports = [key for key in player.federation.runs.keys(keys.run_prefix(name)) if "report" in key]

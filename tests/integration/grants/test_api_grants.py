@@ -23,7 +23,7 @@ from edgetrain.edge.api import DeviceApi
 from edgetrain.edge.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from localcloud.iam.composed import read_observations
-from localcloud.tests.waiting import eventually
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.deployed_devices import bring_update, enrolled_device, read_files
 from tests.integration.federation.conftest import TASK as DIGITS
 from tests.integration.federation.conftest import Player
@@ -110,7 +110,9 @@ class Callers:
         self._ask("GetNextTask", "GET", browser, headers=self.contributor)
         with refusal_of("GetNextTask"):
             ticket = eventually(
-                lambda: device.next_task(DIGITS, Availability(examples=10)).ticket, "a round wants the device"
+                lambda: device.next_task(DIGITS, Availability(examples=10)).ticket,
+                "a round wants the device",
+                pause=LONG_PAUSE,
             )
             spec = read_files(device, ticket)
         self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)

@@ -13,7 +13,7 @@ from edgetrain import keys
 from edgetrain.errors import DeploymentFailed
 from edgetrain.local import deployment, process
 from localcloud.cloud import IMAGES
-from localcloud.tests.waiting import eventually
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.integration.serving.conftest import INFERENCE, LABEL_PERSON, Served, processes, under_load
 
 
@@ -66,7 +66,9 @@ def test_its_log_is_in_cloudwatch(served, photograph):
         found = logs.filter_log_events(logGroupName=group)["events"]
         return [json.loads(event["message"]) for event in found if event["message"].startswith("{")]
 
-    eventually(lambda: {"ready", "invocation"} <= {line["event"] for line in lines()}, "both are told")
+    eventually(
+        lambda: {"ready", "invocation"} <= {line["event"] for line in lines()}, "both are logged", pause=LONG_PAUSE
+    )
 
 
 def test_a_killed_container_is_replaced(served, photograph):

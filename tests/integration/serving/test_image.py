@@ -52,7 +52,8 @@ def image(tmp_path_factory: pytest.TempPathFactory) -> Image:
     venv.create(root / "venv", with_pip=True)
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "AWS_", "VIRTUAL_ENV"))}
     path = os.pathsep.join([str(root / "venv" / "bin"), os.environ["PATH"]])
-    variables = {**kept, "PATH": path, **environment(stage)}
+    # pip would spend most of its time compiling modules that the program never imports.
+    variables = {**kept, "PATH": path, "PIP_COMPILE": "false", **environment(stage)}
     for step in stage:
         if step.word == "COPY":
             copy(context, workdir, step.arguments)
