@@ -27,6 +27,8 @@ def test_everything_by_keyboard(site, visit, pictures):
     """Sign in, take a picture, choose a file, change the score, switch to the device and back, and sign out, without a mouse."""
     page = visit()
     tab, keys = page.page, page.page.keyboard
+    # Playwright intercepts file dialogs some time after the first listener is added. A key press could come before that.
+    tab.on("filechooser", lambda _: None)
     tab_to(tab, tab.get_by_role("button", name="Sign in", exact=True))
     keys.press("Enter")
     expect(tab.get_by_label("Name or e-mail address")).to_be_focused()
