@@ -4,7 +4,6 @@ Most tests look at templates, which contain only the hashes of layers. These ass
 files, so that nothing is downloaded. test_synth.py runs app.py with the deployed layers.
 """
 
-import fcntl
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -54,37 +53,27 @@ def synthesise(target: Target, folder: Path, **context: str) -> Assembly:
     return Assembly(folder / "out")
 
 
-def shared(factory: pytest.TempPathFactory, name: str, target: Target, **context: str) -> Assembly:
-    """Synthesise for all processes of the session: the first one does it, and the others wait."""
-    folder = factory.getbasetemp()
-    folder = (folder.parent if "PYTEST_XDIST_WORKER" in os.environ else folder) / f"assembly-{name}"
-    with folder.with_suffix(".lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        return Assembly(folder / "out") if folder.exists() else synthesise(target, folder, **context)
-
-
 @pytest.fixture(scope="session")
 def aws(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    return shared(tmp_path_factory, "aws", aws_target("x86_64"))
+    return synthesise(aws_target("x86_64"), tmp_path_factory.mktemp("assembly-aws"))
 
 
 @pytest.fixture(scope="session")
 def aws_arm64(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    return shared(tmp_path_factory, "arm64", aws_target("arm64"))
+    return synthesise(aws_target("arm64"), tmp_path_factory.mktemp("assembly-arm64"))
 
 
 @pytest.fixture(scope="session")
 def host(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
-    return shared(tmp_path_factory, "host", host_target())
+    return synthesise(host_target(), tmp_path_factory.mktemp("assembly-host"))
 
 
 @pytest.fixture(scope="session")
 def settled(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
     """Synthesise an application with every setting of the API, a topic for its alarms, and a mask keeper."""
-    return shared(
-        tmp_path_factory,
-        "settled",
+    return synthesise(
         aws_target("x86_64"),
+        tmp_path_factory.mktemp("assembly-settled"),
         keep_images="never",
         cors_origins="https://app.example, http://localhost:5173",
         alarm_topic_arn="arn:aws:sns:eu-central-1:123456789012:alarms",
