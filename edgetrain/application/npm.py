@@ -1,13 +1,11 @@
 """Install the application's npm packages: the first detector, fonts for generated writers, the CDK's command line."""
 
-import fcntl
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
+from edgetrain.application.locks import locked
 from edgetrain.application.places import application_dir, make_importable
 from edgetrain.errors import BuildFailed, NodeMissing
 
@@ -27,19 +25,11 @@ def npm_package(name: str) -> Path:
     project = application_dir()
     package = project / "node_modules" / name
     if not package.is_dir():
-        with alone_in(project):
+        with locked(project / LOCK):
             if not package.is_dir():
                 sys.stderr.write("edgetrain: installing the application's npm packages (the first time)\n")
                 run_npm(project, "ci", "--omit=dev")
     return package
-
-
-@contextmanager
-def alone_in(folder: Path) -> Iterator[None]:
-    """Lock a folder in which npm installs or builds, and wait for other processes that use it."""
-    with (folder / LOCK).open() as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
 
 
 def run_npm(folder: Path, *words: str) -> None:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.application.files import CHECKOUT
+from edgetrain.application.locks import locked
 from edgetrain.application.places import is_application, make_importable
 from edgetrain.application.sources import sources
 from edgetrain.errors import DeploymentFailed, ExtraMissing, UsageError
@@ -53,6 +54,8 @@ SOURCES: Final = (
         "edgetrain/datasets/**/*.py",
         "edgetrain/tasks/**/*.py",
     ),
+    # The engine in C: the layer has the installed library, or one that is built from the sources.
+    *("edgetrain/runtime/native/*.[ch]", "edgetrain/runtime/native/libraries/*.so"),
 )
 #: Packages that affect the templates.
 PACKAGES: Final = ("aws-cdk-lib", "constructs", "cdk-nag")
@@ -67,7 +70,7 @@ Progress = Callable[[str], None]
 def assembly(cache: Path, progress: Progress, project: Path = CHECKOUT) -> Path:
     """Return the folder of the cloud assembly for this machine, from `cache` or newly synthesised, which takes some seconds.
 
-    `project` is the folder of the application.
+    `project` is the folder of the application. If another process is synthesising it, this one waits for its result.
 
     Raises:
         NodeMissing: the synthesis needs Node.js, which is not installed.
@@ -87,6 +90,14 @@ def assembly(cache: Path, progress: Progress, project: Path = CHECKOUT) -> Path:
         )
     environment = _node_environment()
     progress("synthesising the application (only after changes)")
+    with locked(project / "cdk.json"):
+        if not (folder / MANIFEST).is_file():
+            _add(project, folder, environment, progress)
+    return folder
+
+
+def _add(project: Path, folder: Path, environment: dict[str, str], progress: Progress) -> None:
+    """Synthesise an assembly, and add it to the cache as `folder` once it is complete."""
     folder.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder.parent, prefix=".new-") as scratch:
         made = Path(scratch, "assembly")
@@ -97,7 +108,6 @@ def assembly(cache: Path, progress: Progress, project: Path = CHECKOUT) -> Path:
             if not (folder / MANIFEST).is_file():  # otherwise another process has created it
                 raise
     _prune(folder.parent, folder)
-    return folder
 
 
 def _node_environment() -> dict[str, str]:

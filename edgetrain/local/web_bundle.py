@@ -5,7 +5,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final
 
-from edgetrain.application.npm import INSTALLED, LOCK, alone_in, run_npm
+from edgetrain.application.locks import locked
+from edgetrain.application.npm import INSTALLED, LOCK, run_npm
 from edgetrain.errors import UsageError
 
 WEB: Final = "web"
@@ -32,7 +33,7 @@ def web_bundle(project: Path, progress: Progress) -> Path:
     wanted = source_hash(web)
     if _is_built(web, wanted):
         return web / DIST
-    with alone_in(web):
+    with locked(web / LOCK):
         if not _is_built(web, wanted):
             _build(web, progress)
             (web / DIST / STAMP).write_text(wanted + "\n")

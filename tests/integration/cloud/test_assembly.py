@@ -1,6 +1,7 @@
 """The cloud assembly is synthesised if, and only if, its sources have changed."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -46,6 +47,24 @@ def test_it_is_made_again_when_a_source_changes(project, tmp_path):
     (project / "README.md").write_text("not a source")
     (project / "edgetrain" / "keys.py").write_text("")
     assert assembly(tmp_path / "cache", print, project) == first
+
+
+@pytest.mark.parametrize("name", ["network.c", "dense.h", "libraries/engine-linux-x86_64.so"])
+def test_it_is_made_again_when_the_engine_changes(project, tmp_path, name):
+    first = assembly(tmp_path / "cache", print, project)
+    changed = project / "edgetrain" / "runtime" / "native" / name
+    changed.parent.mkdir(parents=True)
+    changed.write_text("new")
+    assert assembly(tmp_path / "cache", print, project) != first
+
+
+def test_concurrent_callers_share_one_synthesis(project, tmp_path):
+    (project / "app.py").write_text(f"import time; time.sleep(0.3){APP}")
+    messages: list[str] = []
+    with ThreadPoolExecutor(3) as pool:
+        (made,) = set(pool.map(lambda _: assembly(tmp_path / "cache", messages.append, project), range(3)))
+    assert (made / "manifest.json").is_file()
+    assert messages.count("building a layer") == 1
 
 
 def test_one_that_fails_leaves_nothing_behind(project, tmp_path):

@@ -1,19 +1,22 @@
 """The sources of a cloud assembly, and zip files of its folders."""
 
 import os
+import zipfile
 
 from edgetrain.application.sources import sources
 from edgetrain.local.assembly import SOURCES, source_hash
 from localcloud.deployment import _content
-from stacks.packaging.layers import CODE_MODULES, CODE_PACKAGES, PROJECT
-from stacks.packaging.serving import TRAINING_CONTEXT
+from stacks.packaging.layers import CACHE, PROJECT, SITE, _code_layer
+from stacks.packaging.serving import CONTEXT, TRAINING_CONTEXT
+from stacks.targets import host_target
 
 
 def test_every_part_of_the_functions_layer_is_a_source():
-    found = sources(PROJECT, SOURCES)
-    assert {f"edgetrain/{name}.py" for name in CODE_MODULES} <= set(found)
-    assert {f"edgetrain/{name}/__init__.py" for name in CODE_PACKAGES} <= set(found)
-    assert set(sources(PROJECT, TRAINING_CONTEXT)) <= set(found)
+    """Otherwise `edgetrain up` would deploy an earlier version of a file that was changed."""
+    found = set(sources(PROJECT, SOURCES))
+    with zipfile.ZipFile(_code_layer(host_target(), CACHE)) as layer:
+        assert {name.removeprefix(SITE) for name in layer.namelist()} <= found
+    assert set(sources(PROJECT, (*CONTEXT, *TRAINING_CONTEXT))) <= found
 
 
 def test_the_hash_is_of_this_checkout():
