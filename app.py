@@ -3,6 +3,7 @@
 import sys
 
 from edgetrain.errors import EdgetrainError, UsageError
+from edgetrain.garbage import collect_rarely
 from stacks.node import use_node
 
 
@@ -20,4 +21,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    collect_rarely()
     sys.exit(main())

@@ -11,6 +11,7 @@ import traceback
 
 from edgetrain.contracts import TrainedModel
 from edgetrain.errors import EdgetrainError, TrainingJobInvalid
+from edgetrain.garbage import collect_rarely
 from edgetrain.tasks.base import Examples
 from edgetrain.tasks.building import chosen_model
 from edgetrain.tasks.registry import get_task
@@ -70,4 +71,5 @@ def _say(line: str) -> None:
 
 if __name__ == "__main__":
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
+    collect_rarely()
     sys.exit(main())

@@ -1,8 +1,11 @@
 """The command line. Commands import boto3, TensorFlow and moto only when they run."""
 
+from edgetrain.garbage import collect_rarely
+
 
 def main() -> None:
     """Run the program `edgetrain`. Exit code: 0 success, 2 a user error, 1 any other failure."""
+    collect_rarely()
     from edgetrain.cli.app import app
 
     app()
