@@ -4,9 +4,12 @@ E. Alpaydin, C. Kaynak: "Optical Recognition of Handwritten Digits", UCI Machine
 """
 
 from collections.abc import Callable, Mapping
+from importlib.util import find_spec
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
+import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.tasks.base import Examples, Task
@@ -17,6 +20,8 @@ if TYPE_CHECKING:
 TEST_EXAMPLES = 360
 SPLIT_SEED = 7
 LARGEST_PIXEL = 16.0
+#: In scikit-learn's package: a row for each image, with 64 pixels and the label.
+TABLE = "datasets/data/digits.csv.gz"
 
 
 class Digits(Task):
@@ -36,9 +41,7 @@ class Digits(Task):
 
     def load(self) -> Examples:
         """Return pixels in [0, 1]; the test set is the same 360 images every time."""
-        from sklearn.datasets import load_digits
-
-        images, target = load_digits(return_X_y=True)
+        images, target = _images_and_labels()
         x = (images.reshape(-1, *self.x.shape) / LARGEST_PIXEL).astype(np.float32)
         y = target.astype(np.int32)
         order = np.random.default_rng(SPLIT_SEED).permutation(len(y))
@@ -74,3 +77,15 @@ class Digits(Task):
             ],
             name="digits_mlp",
         )
+
+
+def _images_and_labels() -> tuple[npt.NDArray[Any], npt.NDArray[Any]]:
+    """Read scikit-learn's table directly if it is in its usual place: importing scikit-learn takes longer than storing the data."""
+    package = find_spec("sklearn")
+    if package and package.origin and (file := Path(package.origin).parent / TABLE).is_file():
+        table = np.loadtxt(file, delimiter=",")
+        return table[:, :-1], table[:, -1]
+    from sklearn.datasets import load_digits
+
+    images, labels = load_digits(return_X_y=True)
+    return images, labels

@@ -1,5 +1,7 @@
 """The digits task: its data, and a federation that learns it with the default settings."""
 
+import sys
+
 import numpy as np
 import pytest
 
@@ -8,6 +10,7 @@ from edgetrain.errors import TaskNotFound
 from edgetrain.federated import weights
 from edgetrain.runtime.evaluation import evaluate
 from edgetrain.runtime.program import TrainingProgram
+from edgetrain.tasks import digits
 from edgetrain.tasks.registry import get_task, task_names
 from edgetrain.tasks.splits import dirichlet
 
@@ -25,10 +28,18 @@ def test_the_images_are_real_and_apart():
     assert sum(image.tobytes() in trained_on for image in data.test_x) <= 1
 
 
-def test_the_data_are_the_same_every_time():
-    first, second = DIGITS.load(), DIGITS.load()
+@pytest.mark.parametrize("table", [digits.TABLE, "moved/elsewhere.csv.gz"])
+def test_the_data_are_the_same_every_time_and_from_scikit_learns_own_reader(table, monkeypatch):
+    first = DIGITS.load()
+    monkeypatch.setattr(digits, "TABLE", table)
+    second = DIGITS.load()
     for name in ("x", "y", "test_x", "test_y"):
         np.testing.assert_array_equal(getattr(first, name), getattr(second, name))
+
+
+def test_the_data_are_read_without_importing_scikit_learn(monkeypatch):
+    monkeypatch.setitem(sys.modules, "sklearn.datasets", None)
+    assert len(DIGITS.load().x) == 1437
 
 
 def test_tasks_are_found_by_name():
