@@ -56,6 +56,8 @@ def _described(file: Path, code: bytes, typed: dict[str, Any]) -> dict[str, Any]
     settings = settings_of(strategy)
     if typed.get("schedule") and RATE not in settings:
         raise StrategyInvalid(f"{file} has no setting {RATE}, which strategy.schedule requires")
+    if typed.get(RATE, 1) != 1 and RATE not in settings:
+        raise StrategyInvalid(f"{file} has no setting {RATE}: add this field to its class, or leave the rate out")
     if RATE in settings:
         rate = {RATE: settings.pop(RATE)}
     common = {name: value for name, value in typed.items() if name in ("schedule", "weighting")}
