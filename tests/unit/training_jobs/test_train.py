@@ -124,7 +124,7 @@ def test_another_jobs_checkpoints_are_not_taken(job, capsys):
     job.configure(task="digits", model="mlp", epochs="3", seed="9")
     capsys.readouterr()
     assert job.run() == 0
-    assert "going on" not in capsys.readouterr().out
+    assert "continuing after epoch" not in capsys.readouterr().out
 
 
 SEVERAL_DEVICES = """
