@@ -1,5 +1,6 @@
 """Configuration of the tests. The folder determines the kind of a test (`KINDS`)."""
 
+import atexit
 import gc
 import os
 from pathlib import Path
@@ -9,6 +10,7 @@ from hypothesis import settings
 from pytest_socket import disable_socket, enable_socket
 
 from localcloud.moto_app import SETTINGS
+from localcloud.tests.signals import let_children_get_signals
 from tests.session_cloud import api, cloud
 from tests.target import in_an_account
 
@@ -22,6 +24,9 @@ HERE = Path(__file__).parent
 
 # TensorFlow keeps millions of objects, and Python would look through them for garbage a tenth of the time.
 gc.set_threshold(50_000, 20, 50)
+atexit.register(gc.freeze)
+
+let_children_get_signals()
 
 # No deadline: examples may take long on a busy machine.
 settings.register_profile("edgetrain", deadline=None)

@@ -15,6 +15,8 @@ from typing import Any
 import psutil
 import pytest
 
+from edgetrain.cli.cloud import stop_cloud
+
 PROJECT = Path(__file__).parents[3]
 #: Timeout in seconds, far above the duration of any command.
 PATIENCE_SECONDS = 240
@@ -86,6 +88,14 @@ def left_over(processes: list[psutil.Process]) -> list[psutil.Process]:
     """Return the processes that are still running after a short wait."""
     _gone, alive = psutil.wait_procs(processes, timeout=20)
     return [process for process in alive if process.status() != psutil.STATUS_ZOMBIE]
+
+
+@pytest.fixture
+def own_shell(tmp_path: Path) -> Iterator[Shell]:
+    """Return a shell with an empty data directory, and stop its cloud if the test leaves it running."""
+    made = Shell(tmp_path / "cloud")
+    yield made
+    stop_cloud(made.data_dir)
 
 
 @pytest.fixture(scope="session")

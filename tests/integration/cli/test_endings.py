@@ -10,35 +10,33 @@ import pytest
 from edgetrain.cli import reference
 from edgetrain.errors import RunFailed
 from edgetrain.local import process
-from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, family, left_over, wait_for
+from tests.integration.cli.conftest import PATIENCE_SECONDS, family, left_over, wait_for
 
 
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_up_in_the_foreground_stops_its_cloud(tmp_path, how):
-    shell = Shell(tmp_path / "cloud")
-    up = shell.start("up", "--no-deploy", "--port", "0")
+def test_up_in_the_foreground_stops_its_cloud(own_shell, how):
+    up = own_shell.start("up", "--no-deploy", "--port", "0")
     wait_for(up, "Press Ctrl-C to stop it")
-    cloud = process.status(shell.data_dir)
+    cloud = process.status(own_shell.data_dir)
     started = family(cloud.pid)
     up.send_signal(how)
     rest, _ = up.communicate(timeout=PATIENCE_SECONDS)
     assert (up.returncode, "The embedded cloud is stopped." in rest) == (0, True), rest
     assert left_over(started) == []
-    assert process.status(shell.data_dir) is None
+    assert process.status(own_shell.data_dir) is None
 
 
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
-def test_up_that_is_interrupted_while_it_deploys_stops_its_cloud(tmp_path, how):
-    shell = Shell(tmp_path / "cloud")
-    up = shell.start("up", "--detach", "--port", "0")
+def test_up_that_is_interrupted_while_it_deploys_stops_its_cloud(own_shell, how):
+    up = own_shell.start("up", "--detach", "--port", "0")
     wait_for(up, "publishing")
-    started = family(process.status(shell.data_dir).pid)
+    started = family(process.status(own_shell.data_dir).pid)
     up.send_signal(how)
     rest, _ = up.communicate(timeout=PATIENCE_SECONDS)
     assert up.returncode == 1, rest
     assert "EdgetrainFederated: CREATE_COMPLETE" not in rest  # it was interrupted in time
     assert left_over(started) == []
-    assert process.status(shell.data_dir) is None
+    assert process.status(own_shell.data_dir) is None
 
 
 @pytest.mark.parametrize(("how", "when"), [(signal.SIGINT, "[3/6]"), (signal.SIGTERM, "creating stack")])
