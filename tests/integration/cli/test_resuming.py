@@ -3,7 +3,12 @@
 from pathlib import Path
 from typing import Any
 
+from edgetrain.cli.cloud import connection
+from edgetrain.cli.options import CloudName
+from edgetrain.client.federation import connect
 from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, wait_for
+from tests.integration.federation.conftest import Player
+from tests.session_cloud import Cloud
 
 GIVEN = ("--task", "digits", "--rounds", "4", "--clients-per-round", "4", "--seed", "7")
 IMPORT = ("data", "import", "--task", "digits", "--clients", "20", "--alpha", "0.3", "--model", "mlp")
@@ -32,12 +37,18 @@ def test_two_federate_with_one_run_id_at_once_share_its_execution(shell: Shell) 
     assert shell.json("runs", "show", "asked-twice")["execution_arn"] == run["execution_arn"]
 
 
-def test_a_run_is_resumed_by_only_its_id(shell: Shell) -> None:
-    long = (*GIVEN, "--rounds", "20")  # long enough to be stopped
-    undisturbed = shell.json("federate", *long, "--run-id", "undisturbed")
-    playing = shell.start("federate", *long, "--run-id", "stopped")
-    wait_for(playing, "round 1/20")
-    shell.run("runs", "stop", "stopped")
+def player_of(shell: Shell) -> Player:
+    """Return a player for the cloud of the shell."""
+    embedded = connection(CloudName.LOCAL, shell.data_dir)
+    return Player(Cloud(embedded, shell.data_dir, connect(embedded), shell.data_dir / "decisions.jsonl"))
+
+
+def test_a_run_is_resumed_by_only_its_id(shell: Shell, tmp_path: Path) -> None:
+    undisturbed = shell.json("federate", *GIVEN, "--run-id", "undisturbed")
+    with player_of(shell).held(2, tmp_path):
+        playing = shell.start("federate", *GIVEN, "--run-id", "stopped")
+        wait_for(playing, "round 1/4")
+        shell.run("runs", "stop", "stopped")
     rest, _ = playing.communicate(timeout=PATIENCE_SECONDS)
     assert playing.returncode == 1, rest
     assert "RunStopped" in rest

@@ -20,6 +20,7 @@ from edgetrain.contracts import Cohort, DataIndex
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.building import load_or_build
 from edgetrain.tasks.registry import get_task
+from localcloud.tests.waiting import eventually
 from tests.session_cloud import Cloud, folder_of
 from tests.target import MOST_CLIENTS, BeyondAllowance, in_an_account, session_allowance
 
@@ -126,6 +127,24 @@ class Player:
             yield
         finally:
             self.cloud.put_back(state)
+
+    @contextmanager
+    def held(self, number: int, folder: Path) -> Iterator[Callable[[], object]]:
+        """Hold runs at the start of a round during the block, so that a test can stop one there, however fast the machine is.
+
+        Yields a function that waits until a run is held. The function and the test signal each other by files in `folder`.
+        """
+        arrived, released = folder / "arrived", folder / "released"
+        fault = (
+            "import pathlib, time\n"
+            f"def before(event):\n    while event['round'] == {number} and not pathlib.Path({str(released)!r}).exists():\n"
+            f"        pathlib.Path({str(arrived)!r}).touch()\n        time.sleep(0.05)\n"
+        )
+        with self.faulty("SelectClients", fault):
+            try:
+                yield lambda: eventually(arrived.exists, f"a run comes to round {number}", PATIENCE_SECONDS)
+            finally:
+                released.touch()
 
 
 @pytest.fixture(scope="session")

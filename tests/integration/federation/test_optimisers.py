@@ -63,12 +63,14 @@ def made(run: RunDocument) -> list[tuple[str, list[tuple[str, str]]]]:
     ]
 
 
-def test_a_run_that_was_stopped_and_resumed_has_the_same_bytes(player: Player, undisturbed: RunDocument) -> None:
+def test_a_run_that_was_stopped_and_resumed_has_the_same_bytes(
+    player: Player, undisturbed: RunDocument, tmp_path: Path
+) -> None:
     player.data(clients=6, seed=1)
-    arn = player.start(run_id="yogi-stopped", **GIVEN)
-    while player.federation.runs.find(keys.closed_round("yogi-stopped", 2)) is None:
-        assert player.steps.describe_execution(executionArn=arn)["status"] == "RUNNING"
-    player.steps.stop_execution(executionArn=arn, error="Stopped", cause="by the test")
+    with player.held(3, tmp_path) as wait_until_held:
+        arn = player.start(run_id="yogi-stopped", **GIVEN)
+        wait_until_held()
+        player.steps.stop_execution(executionArn=arn, error="Stopped", cause="by the test")
     assert player.wait(arn).status == "ABORTED"
     assert player.play(run_id="yogi-stopped", **GIVEN).status == "SUCCEEDED"
     resumed = player.document("yogi-stopped")

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,7 +20,7 @@ from edgetrain.errors import RunInputDiffers, UsageError
 from edgetrain.stores.run_history import find_row
 from edgetrain.stores.starting import StartedRun, resume_run, start_or_resume
 from localcloud.tests.waiting import eventually
-from tests.integration.federation.conftest import PATIENCE_SECONDS, TASK, Player
+from tests.integration.federation.conftest import TASK, Player
 
 ROUNDS = 6
 GIVEN: dict[str, Any] = {
@@ -99,19 +100,14 @@ def test_a_run_that_is_stopped_in_each_of_its_states_and_resumed_has_the_same_by
     assert _resumed(player, "stopped-often").how == "complete"
 
 
-def test_a_part_that_fails_ends_the_run_with_its_error(player: Player) -> None:
+def test_a_part_that_fails_ends_the_run_with_its_error(player: Player, tmp_path: Path) -> None:
     player.data(clients=4, seed=1)
-    # Long enough to be stopped. If the first execution has already ended, others continue the run.
-    long = {**GIVEN, "rounds": 32, "rounds_per_execution": 8}
-    started = start_or_resume(player.federation, {**long, "run_id": "part-ends"})
-
-    def one_is_stopped() -> bool:
-        for arn in _arns(part for part in _parts(player, started) if part["status"] == "RUNNING"):
-            player.steps.stop_execution(executionArn=arn, error="Broken", cause="by the test")
-            return player.wait(arn).status == "ABORTED"  # otherwise, it ended before it was stopped
-        return False
-
-    eventually(one_is_stopped, "a part is stopped while it plays", PATIENCE_SECONDS)
+    with player.held(GIVEN["rounds_per_execution"] + 1, tmp_path) as wait_until_held:
+        started = start_or_resume(player.federation, {**GIVEN, "run_id": "part-ends"})
+        wait_until_held()
+        (part,) = _arns(_parts(player, started))
+        player.steps.stop_execution(executionArn=part, error="Broken", cause="by the test")
+        assert player.wait(part).status == "ABORTED"
     ended = player.wait(started.execution_arn)
     assert (ended.status, ended.error, ended.cause) == ("FAILED", "Broken", "by the test")
     state = state_of(player.federation, "part-ends")
