@@ -96,9 +96,8 @@ def test_who_writes_the_report_may_do_no_more(aws: Assembly) -> None:
     }
 
 
-def test_the_image_uses_the_gpus_of_the_default_instance(aws: Assembly, tmp_path: Path) -> None:
-    gpus = synthesise(aws_target("x86_64"), tmp_path, training_instance_type="ml.g5.xlarge")
-    for assembly, arguments, expected in ((aws, None, "no"), (gpus, {"LOCK": "train-gpu"}, "yes")):
+def test_the_image_uses_the_gpus_of_the_default_instance(aws: Assembly, settled: Assembly) -> None:
+    for assembly, arguments, expected in ((aws, None, "no"), (settled, {"LOCK": "train-gpu"}, "yes")):
         listed = json.loads((assembly.folder / f"{CENTRAL}.assets.json").read_text())["dockerImages"]
         ((_, image),) = listed.items()
         assert image["source"].get("dockerBuildArgs") == arguments
