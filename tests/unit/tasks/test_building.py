@@ -6,6 +6,7 @@ import re
 import sys
 from pathlib import Path
 
+import grimp
 import numpy as np
 import pytest
 from keras import Input, Sequential, layers
@@ -260,6 +261,20 @@ def test_the_key_depends_on_everything_that_determines_the_program(monkeypatch):
 def test_every_source_of_the_key_exists():
     root = Path(built_programs.edgetrain.__file__).parent
     assert all(list(root.glob(part)) for part in built_programs.SOURCES)
+
+
+def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
+    """Otherwise the cache would return an earlier program after an upgrade."""
+    # These modules find tasks, check and store programs, or report errors: they do not change a program's bytes.
+    without_effect = {"contracts", "errors", "installation", "keys", "limits", "user_cache"}
+    without_effect |= {"runtime.engines", "runtime.examples", "runtime.program", "federated.input_sentences"}
+    without_effect |= {"reading.source_lines", "tasks.built_programs", "tasks.own", "tasks.silence"}
+    root = Path(built_programs.edgetrain.__file__).parent
+    files = (path.relative_to(root.parent) for part in built_programs.SOURCES for path in root.glob(part))
+    sources = {".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.suffix == ".py"}
+    graph = grimp.build_graph("edgetrain", exclude_type_checking_imports=True, cache_dir=None)
+    imported = {module for source in sources for module in graph.find_modules_directly_imported_by(source)}
+    assert {module.removeprefix("edgetrain.") for module in imported - sources} - without_effect == set()
 
 
 def test_a_task_without_a_source_file_is_built_every_time(builds, tmp_path, monkeypatch):
