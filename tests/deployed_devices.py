@@ -5,12 +5,13 @@ from pathlib import Path
 
 from edgetrain.client import devices
 from edgetrain.client.publisher import connect_publisher
-from edgetrain.contracts import TaskSpec, Ticket
+from edgetrain.contracts import Availability, TaskSpec, Ticket
 from edgetrain.edge.api import DeviceApi
 from edgetrain.edge.disk import Disk
 from edgetrain.edge.enrolling import join
 from edgetrain.edge.http import UrllibHttp
 from edgetrain.edge.identity import device_key
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.session_cloud import Cloud
 from tests.unit.fakes.contributions import masked_of, offer_of, update_of
 
@@ -21,6 +22,12 @@ def enrolled_device(cloud: Cloud, name: str, folder: Path) -> DeviceApi:
     url, http, disk = cloud.federation.outputs.needed("api_url"), UrllibHttp(), Disk()
     identity = join(folder, url, devices.enrol(fleet, publisher, name, url, datetime.now(UTC)).code, http, disk)
     return DeviceApi(identity, device_key(folder, disk), http)
+
+
+def next_ticket(device: DeviceApi, task: str) -> Ticket:
+    """Ask for work until a round invites the device, and return its ticket."""
+    available = Availability(examples=10)
+    return eventually(lambda: device.next_task(task, available).ticket, "a round wants the device", pause=LONG_PAUSE)
 
 
 def read_files(device: DeviceApi, ticket: Ticket) -> TaskSpec:

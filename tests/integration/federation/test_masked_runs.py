@@ -3,11 +3,9 @@
 from pathlib import Path
 
 from edgetrain.client.run_documents import RunDocument
-from edgetrain.contracts import Availability
 from edgetrain.edge.api import DeviceApi
 from edgetrain.verification.verify_run import verify_run
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.deployed_devices import bring_update, enrolled_device, read_files
+from tests.deployed_devices import bring_update, enrolled_device, next_ticket, read_files
 from tests.integration.federation.conftest import TASK, Player
 
 GIVEN = {"rounds": 1, "cohort": {"lambda": 3, "device": 1}, "min_clients": 4, "seed": 7, "client": {"epochs": 1}}
@@ -15,9 +13,7 @@ GIVEN = {"rounds": 1, "cohort": {"lambda": 3, "device": 1}, "min_clients": 4, "s
 
 def played(player: Player, device: DeviceApi, run_id: str, *, secure: bool) -> RunDocument:
     arn = player.start(run_id, run_id=run_id, secure_aggregation=secure, **GIVEN)
-    ticket = eventually(
-        lambda: device.next_task(TASK, Availability(examples=10)).ticket, "a round wants the device", pause=LONG_PAUSE
-    )
+    ticket = next_ticket(device, TASK)
     bring_update(device, ticket, read_files(device, ticket))
     ended = player.wait(arn)
     assert (ended.status, ended.error) == ("SUCCEEDED", None)

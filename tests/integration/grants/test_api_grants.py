@@ -17,14 +17,13 @@ import requests
 from edgetrain.client.models import find_model
 from edgetrain.client.publisher import connect_publisher
 from edgetrain.client.rollouts import Rollouts
-from edgetrain.contracts import Availability, DeviceReport, Manifest, VersionFailure
+from edgetrain.contracts import DeviceReport, Manifest, VersionFailure
 from edgetrain.datasets.scenes import draw_scene
 from edgetrain.edge.api import DeviceApi
 from edgetrain.edge.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from localcloud.iam.composed import read_observations
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.deployed_devices import bring_update, enrolled_device, read_files
+from tests.deployed_devices import bring_update, enrolled_device, next_ticket, read_files
 from tests.integration.federation.conftest import TASK as DIGITS
 from tests.integration.federation.conftest import Player
 from tests.integration.grants.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed, short
@@ -109,11 +108,7 @@ class Callers:
         browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10"
         self._ask("GetNextTask", "GET", browser, headers=self.contributor)
         with refusal_of("GetNextTask"):
-            ticket = eventually(
-                lambda: device.next_task(DIGITS, Availability(examples=10)).ticket,
-                "a round wants the device",
-                pause=LONG_PAUSE,
-            )
+            ticket = next_ticket(device, DIGITS)
             spec = read_files(device, ticket)
         self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)
         self._ask("ListRuns", "GET", "/runs", headers=self.reviewer)
