@@ -5,9 +5,7 @@ import pytest
 from edgetrain.client.strategies import bring_strategy
 from edgetrain.errors import StrategyInvalid
 from edgetrain.stores.folder import FolderStore
-from tests.unit.federated.test_own_strategies import MOMENTUM, RETURNS, STATELESS
-
-WITHOUT_RATE = STATELESS.replace("    server_learning_rate: float = 1.0\n", "") + RETURNS + "params, state"
+from tests.unit.federated.test_own_strategies import MOMENTUM, WITHOUT_RATE
 
 
 @pytest.fixture

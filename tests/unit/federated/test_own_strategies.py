@@ -28,6 +28,7 @@ class Momentum:
 BODY = MOMENTUM.partition("    def apply")[0]
 STATELESS = BODY.replace('{"m": np.zeros(params.shape)}', "{}")
 RETURNS = "    def apply(self, params, state, sums):\n        return "
+WITHOUT_RATE = STATELESS.replace("    server_learning_rate: float = 1.0\n", "") + RETURNS + "params, state"
 
 
 def test_it_gives_the_same_result_as_the_built_in_one():
@@ -52,8 +53,7 @@ def test_a_runs_input_names_it_by_its_content():
 
 
 def test_a_strategy_without_a_learning_rate_gets_none():
-    code = STATELESS.replace("    server_learning_rate: float = 1.0\n", "") + RETURNS + "params, state"
-    assert settings_of(own_strategy(code.encode(), {"server_learning_rate": 0.5})) == {"fading": 0.9}
+    assert settings_of(own_strategy(WITHOUT_RATE.encode(), {"server_learning_rate": 0.5})) == {"fading": 0.9}
 
 
 @pytest.mark.parametrize(
