@@ -24,6 +24,7 @@ HERE: Final = Path(__file__).parent
 FLAGS: Final = (
     *("-O3", "-fPIC", "-ffp-contract=fast", "-fno-signed-zeros", "-fno-math-errno", "-fno-strict-aliasing"),
     *("-mprefer-vector-width=512", "-fno-stack-protector"),
+    "-g0",  # zig writes debug information unless it is asked not to, and the linker would strip it
 )
 #: System and machine -> the compiler's name for them, and each processor level with its own build and the suffix of its functions.
 TARGETS: Final = {
