@@ -28,6 +28,8 @@ VALIDATION, TEST = "validation", "test"
 WARM_UP_STEPS: Final = 100
 #: Fraction of corrected examples in an epoch: people correct few pictures, and the model is wrong in these.
 CORRECTED_SHARE: Final = 0.25
+#: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
+LOSSES_AT_ONCE: Final = 128
 
 Array = npt.NDArray[Any]
 Say = Callable[[str], None]
@@ -196,16 +198,18 @@ class _Job:
         """Return the loss and the task's metrics on a part of the data."""
         size = self._wanted.batch_size
         filled = np.arange(-(-len(x) // size) * size) % len(x)  # the losses need complete batches
-        answers, losses = [], []
-        for begin in range(0, len(filled), size):
-            rows = filled[begin : begin + size]
-            everywhere = self.model.predict_on_batch(x[rows].astype(np.float32))  # every device computes all of it
-            answers.append(np.asarray(everywhere)[:size])
-            losses.append(np.asarray(self._loss(y[rows], answers[-1])))
-        scores = {"loss": float(np.concatenate(losses)[: len(x)].mean())}
+        answers = np.concatenate([self._predict(x[rows]) for rows in filled.reshape(-1, size)])
+        step = size * max(1, LOSSES_AT_ONCE // size)
+        parts = [slice(begin, begin + step) for begin in range(0, len(filled), step)]
+        losses = np.concatenate([np.asarray(self._loss(y[filled[rows]], answers[rows])) for rows in parts])
+        scores = {"loss": float(losses[: len(x)].mean())}
         if math.isfinite(scores["loss"]):
-            scores |= scores_of(self.spec, np.concatenate(answers)[: len(x)], y, self._own_metrics)
+            scores |= scores_of(self.spec, answers[: len(x)], y, self._own_metrics)
         return {f"{part}_{name}": value for name, value in scores.items()}
+
+    def _predict(self, batch: Array) -> Array:
+        """Return the model's answers for a batch. Every device computes all of them."""
+        return np.asarray(self.model.predict_on_batch(batch.astype(np.float32)))[: len(batch)]
 
     def _own_metrics(self, y: Array, answers: Array) -> dict[str, float]:
         """Return the metrics that the task defines as functions."""

@@ -43,6 +43,17 @@ def test_a_job_leaves_a_model_with_its_metrics(done_job):
     assert done_job.metrics["epochs"] == 3
 
 
+def test_the_measured_loss_is_the_mean_of_all_examples(tmp_path):
+    task = get_task("digits")
+    data, wanted = task.load(), Hyperparameters(task="digits", epochs=1, batch_size=50)
+    assert len(data.test_y) % wanted.batch_size, "the last batch is filled up"
+    assert len(data.test_y) > 2 * fitting.LOSSES_AT_ONCE
+    fitted = fitting.fit(task, "mlp", data, wanted, tmp_path, print)
+    logits = np.asarray(fitted.model(data.test_x), np.float64)
+    losses = np.log(np.exp(logits).sum(1)) - logits[np.arange(len(logits)), data.test_y.astype(int)]
+    assert fitted.metrics["loss"] == pytest.approx(losses.mean(), rel=1e-5)
+
+
 def test_every_form_of_the_model_gives_the_same_answers(done_job):
     import tensorflow as tf
     from ai_edge_litert.interpreter import Interpreter
