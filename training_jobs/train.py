@@ -6,6 +6,7 @@ Channels: `train` and `test`; a part of `train`, chosen by the seed, is used for
 """
 
 import os
+import platform
 import sys
 import traceback
 
@@ -71,5 +72,8 @@ def _say(line: str) -> None:
 
 if __name__ == "__main__":
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
+    if platform.machine() == "x86_64":
+        # TensorFlow chooses oneDNN only since Cascade Lake, but it also speeds up a detector on Skylake, which ml.m5 and ml.c5 may have.
+        os.environ.setdefault("TF_ENABLE_ONEDNN_OPTS", "1")
     collect_rarely()
     sys.exit(main())
