@@ -1,5 +1,6 @@
 """Each package only imports what its part of an installation provides. Devices have the core installation only."""
 
+import ast
 import sys
 import tomllib
 from importlib.metadata import packages_distributions
@@ -72,3 +73,25 @@ def test_imports_are_declared() -> None:
     graph.add_module("nobody_installed_it", is_squashed=True)
     graph.add_import(importer="edgetrain.cli.app", imported="nobody_installed_it")
     assert undeclared(graph) == {("edgetrain.edge", "moto"), ("edgetrain.cli", "nobody_installed_it")}
+
+
+def cdk_modules(path: Path) -> set[str]:
+    """Return the CDK's modules that a file imports. Their names are in lower case, unlike those of its classes."""
+    names = []
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.Import):
+            names += [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            names += [f"{node.module}.{alias.name}" for alias in node.names]
+    modules = {".".join(name.split(".")[:2]) for name in names if name.startswith("aws_cdk.")}
+    return {module for module in modules if module.islower()}
+
+
+def test_mypy_reads_the_cdk_modules_that_are_imported() -> None:
+    """mypy skips the CDK's other modules, and would accept any use of them."""
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["mypy"]
+    (read,) = [override["module"] for override in settings["overrides"] if "aws_cdk" in override["module"]]
+    checked = [ROOT / "app.py", *(ROOT / "stacks").rglob("*.py"), *(ROOT / "localcloud" / "examples").glob("*/*.py")]
+    imported = {module for path in checked for module in cdk_modules(path)}
+    assert "aws_cdk.aws_s3" in imported
+    assert imported - set(read) == set(), "add them to pyproject.toml"
