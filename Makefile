@@ -78,25 +78,31 @@ demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: t
 PYTEST_PARTS := $(addprefix part-,integration unit e2e faults cli infrastructure)
 # One more than there are processors, because tests also wait.
 JOBS ?= $(shell expr $$(nproc) + 1)
+# MARKS selects the tests of the parts. Without it they run all.
+IN_PARTS = echo "edgetrain: running the tests in parts, $(JOBS) at a time. Each part prints its results when it ends, after some minutes."; \
+	$(MAKE) --no-print-directory --jobs=$(JOBS) --output-sync=target --keep-going
 
 .PHONY: test
-test: $(INSTALLED) ## run the application's tests (not included: test-walkthroughs, test-localcloud)
-	@echo "edgetrain: running the tests in parts, $(JOBS) at a time. Each part prints its results when it ends, after some minutes."
-	@$(MAKE) --no-print-directory --jobs=$(JOBS) --output-sync=target --keep-going $(PYTEST_PARTS) part-web
+test: $(INSTALLED) ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
+	+@$(IN_PARTS) $(PYTEST_PARTS) part-web MARKS="not slow"
+
+.PHONY: test-slow
+test-slow: $(INSTALLED) ## run the application's tests with the mark `slow`
+	+@$(IN_PARTS) $(PYTEST_PARTS) MARKS=slow
 
 .PHONY: $(PYTEST_PARTS) part-web
 TESTS = tests/$*
 part-integration: TESTS = tests/integration --ignore=tests/integration/cli
 part-cli: TESTS = tests/integration/cli
 $(PYTEST_PARTS): part-%: $(INSTALLED)
-	$(if $(COVERED),COVERAGE_FILE=.coverage.$* )$(BIN)/python -m pytest --quiet $(COVERED) $(TESTS)
+	$(if $(COVERED),COVERAGE_FILE=.coverage.$* )$(BIN)/python -m pytest --quiet -m "$(MARKS)" $(COVERED) $(TESTS)
 
 part-web: $(INSTALLED)
 	$(WEB) test
 
 .PHONY: test-walkthroughs
 test-walkthroughs: $(INSTALLED) ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
-	$(BIN)/python -m pytest -n 2 --dist loadfile --no-loadscope-reorder tests/walkthroughs
+	$(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder tests/walkthroughs
 
 .PHONY: test-localcloud
 test-localcloud: $(PACKAGES) ## run the tests of the embedded cloud (localcloud/)
@@ -104,9 +110,9 @@ test-localcloud: $(PACKAGES) ## run the tests of the embedded cloud (localcloud/
 	$(BIN)/python -m pytest -n 2 --dist loadfile localcloud/tests/integration
 
 .PHONY: coverage
-coverage: $(INSTALLED) ## run `make test`, and measure the coverage (the unit tests take twice as long)
+coverage: $(INSTALLED) ## run `make test` with the slow tests, and measure the coverage (the unit tests take twice as long)
 	$(BIN)/coverage erase
-	$(MAKE) test COVERED="--cov --cov-report="
+	+@$(IN_PARTS) $(PYTEST_PARTS) part-web COVERED="--cov --cov-report="
 	$(BIN)/coverage combine
 	$(BIN)/coverage report
 
@@ -132,11 +138,11 @@ test-e2e: $(INSTALLED) ## test the web app in a real browser (Chromium), with th
 	$(BIN)/python -m pytest tests/e2e
 
 .PHONY: test-faults
-test-faults: $(INSTALLED) ## test every fault of docs/reference/faults.md (`make test` tests a sample)
+test-faults: $(INSTALLED) ## test every fault of docs/reference/faults.md (`make test` and `test-slow` test a sample)
 	$(BIN)/python -m pytest --capture=no tests/faults --all-faults --write-table
 
 .PHONY: test-grants
-test-grants: $(INSTALLED) ## test the removal of every grant that a run or a training needs (`make test` tests a sample)
+test-grants: $(INSTALLED) ## test the removal of every grant that a run or a training needs (`make test-slow` tests a sample)
 	$(BIN)/python -m pytest --capture=no tests/integration/grants tests/faults/test_training_grants.py --all-grants
 
 .PHONY: test-aws

@@ -1,5 +1,6 @@
 """Choose between several detectors."""
 
+import pytest
 from playwright.sync_api import expect
 
 from edgetrain.client.feedback import connect_feedback
@@ -19,6 +20,7 @@ def test_a_detector_that_waits_for_its_model_is_not_offered(see, pictures):
     expect(page.detector).to_be_hidden()
 
 
+@pytest.mark.slow
 def test_the_chosen_detector_is_used(site, see, pictures, second_detector):
     """The choice applies to the service and to the device, to boxes, names and corrections, and to the next visit."""
     page = see()

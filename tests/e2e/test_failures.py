@@ -112,6 +112,7 @@ def test_the_service_gives_a_retry_time(see, pictures, watch):
     assert page.message() == "The service is busy. Try again in 7 seconds."
 
 
+@pytest.mark.slow
 def test_a_model_that_is_not_the_published_one(see, pictures):
     """A single bit of ten million differs, so the page discards the file."""
     page = see()

@@ -21,6 +21,8 @@ from tests.e2e.test_views import Looking
 from tests.integration.cli.conftest import Shell
 from tests.integration.federation.conftest import TASK, Player
 
+pytestmark = pytest.mark.slow
+
 ROUNDS = 3
 
 

@@ -14,6 +14,8 @@ from tests.e2e.learn_page import start_open
 from tests.e2e.page import Watch
 from tests.integration.federation.conftest import Player
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def page(learner: str, see: Open, player: Player) -> LearnPage:

@@ -14,6 +14,8 @@ from edgetrain.runtime.steps import draws_of
 from tests.unit.tasks.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded
 from tests.unit.tasks.networks import exported_of
 
+pytestmark = pytest.mark.slow
+
 #: Unrolled recurrent layers, attention, layer and batch normalisation, random numbers, and weight constraints.
 SAMPLE = ("recurrent", "attention", "normalised", "normalised by batches", "dropped out", "bounded")
 SEED, ROUND, CLIENT, EXAMPLES = 7, 3, "browser-0f", 21

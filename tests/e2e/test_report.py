@@ -9,6 +9,7 @@ from edgetrain.reporting.comparison import comparison
 from edgetrain.reporting.page import report
 from edgetrain.reporting.reading import read_facts
 from tests.e2e.test_views import FOLDER, SCHEMES, axe
+from tests.slow import slow_except
 from tests.unit.reporting.conftest import made
 from tests.unit.reporting.trainings import promoted
 from tests.unit.rounds.conftest import RUN
@@ -48,7 +49,9 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
 
 
 @pytest.mark.parametrize("screen", SCREENS)
-@pytest.mark.parametrize("name", ["report", "report-failed", "report-comparison", "report-training"])
+@pytest.mark.parametrize(
+    "name", slow_except(["report", "report-failed", "report-comparison", "report-training"], "report")
+)
 def test_everybody_can_read_it(seeing, pages, name: str, screen: str) -> None:
     FOLDER.mkdir(parents=True, exist_ok=True)
     context = seeing.new_context(viewport=SCREENS[screen])

@@ -63,6 +63,7 @@ def test_a_chosen_file(see, pictures, name):
     assert len(page.boxes()) == len(page.seen())
 
 
+@pytest.mark.slow
 def test_service_and_device_agree(see, pictures):
     """The same model processes the same pixels in Python behind the API and in the browser. Labels and boxes must agree."""
     page = see()
@@ -87,6 +88,7 @@ def test_service_and_device_agree(see, pictures):
             assert re.fullmatch(r"\d+ ms|\d+\.\d s", page.page.locator(time).inner_text())
 
 
+@pytest.mark.slow
 def test_the_model_is_fetched_once(see, pictures, watch):
     page = see()
     page.choose(pictures["chelsea"])
@@ -148,6 +150,7 @@ def test_on_a_phone_the_camera_works_too(see):
     assert wide[0] <= wide[1]
 
 
+@pytest.mark.slow
 def test_the_device_is_switched_off_during_a_detection(see, pictures):
     """The service continues. Here, the model on this device stops answering."""
     page = see()

@@ -11,6 +11,7 @@ from edgetrain.cli.learn_page import LearnPage
 from tests.e2e.conftest import SCREENS
 from tests.e2e.watch_page import WatchPage
 from tests.session_cloud import PROJECT
+from tests.slow import slow_except
 
 FOLDER = PROJECT / "build" / "e2e"
 AXE = PROJECT / "web" / "node_modules" / "axe-core" / "axe.min.js"
@@ -64,7 +65,7 @@ def run(player):
 
 
 @pytest.mark.usefixtures("second_detector", "run")
-@pytest.mark.parametrize("screen", SCREENS)
+@pytest.mark.parametrize("screen", slow_except(SCREENS, "phone"))
 def test_every_view(site, visit, see, pictures, screen):
     options = SCREENS[screen]
     look = Looking(screen)

@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from playwright.sync_api import expect
 
 from tests.e2e.conftest import Open, Site
@@ -42,6 +43,7 @@ def test_updates_that_do_not_count_are_shown_with_the_reason(
     expect(page.rounds.first).to_contain_text("11 functions")
 
 
+@pytest.mark.slow
 def test_an_administrator_starts_stops_and_resumes_a_run(site: Site, see: Open, player: Player) -> None:
     page = WatchPage(see(person=site.admin).page)
     page.start(Rounds=200, Lambda_functions_per_round=2)

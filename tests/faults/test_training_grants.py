@@ -1,7 +1,7 @@
 """Every permission of central training is necessary: without any single statement, a training that uses it fails.
 
-This corresponds to tests/integration/grants, but runs here because a training takes seconds in this cloud. `make test` checks a sample
-(`--grant-seed`), `make test-grants` all statements.
+This corresponds to tests/integration/grants, but runs here because a training takes seconds in this cloud. `make test-slow` checks a
+sample (`--grant-seed`), `make test-grants` all statements.
 """
 
 import hashlib
@@ -24,7 +24,7 @@ from tests.faults.trainings import Trainings
 from tests.integration.grants.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed
 from tests.session_cloud import say
 
-pytestmark = pytest.mark.timeout(3000)  # for all tests together
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000)]  # seconds for all tests together
 SAMPLE: Final = 3
 STACKS: Final = ("EdgetrainCentral", "EdgetrainInference")
 #: Needed to undo the first promotion of a task, which deletes its pointer. Here, each task already has a live version.

@@ -15,6 +15,7 @@ from stacks.packaging.layers import PROJECT, build_layers
 from stacks.targets import make_target
 from tests.infrastructure.reading import STACKS, Assembly
 from tests.infrastructure.test_snapshots import snapshot
+from tests.slow import slow_except
 
 #: No account, no region, and an invalid package index, in case a download is attempted.
 OFFLINE = {
@@ -41,7 +42,7 @@ def contents(folder: Path) -> dict[str, bytes]:
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.mark.parametrize("target", ["aws", "host"])
+@pytest.mark.parametrize("target", slow_except(["aws", "host"], "host"))
 def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: Path, aws: Assembly) -> None:
     archives = build_layers(make_target(target))  # this run may download; the next ones use the cache
     folders = [tmp_path / "one", tmp_path / "two"]

@@ -57,6 +57,7 @@ def test_a_good_model_becomes_the_live_version(cloud, live):
     assert pointer(cloud) == document.version
 
 
+@pytest.mark.slow
 def test_a_worse_model_is_registered_and_the_live_one_stays(cloud, trainings, live):
     document, _ = play(trainings, **HARDLY)
     assert document.status == "REJECTED"
@@ -67,6 +68,7 @@ def test_a_worse_model_is_registered_and_the_live_one_stays(cloud, trainings, li
     assert pointer(cloud) == live[0].version
 
 
+@pytest.mark.slow
 def test_a_training_may_begin_with_a_versions_weights(trainings, live):
     """With the weights of a good version, almost no training is enough for a good result."""
     document, _ = play(trainings, base_version=live[0].version, **HARDLY)

@@ -3,12 +3,16 @@
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from edgetrain.cli.cloud import connection
 from edgetrain.cli.options import CloudName
 from edgetrain.client.federation import connect
 from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, wait_for
 from tests.integration.federation.conftest import Player
 from tests.session_cloud import Cloud
+
+pytestmark = pytest.mark.slow
 
 GIVEN = ("--task", "digits", "--rounds", "4", "--clients-per-round", "4", "--seed", "7")
 IMPORT = ("data", "import", "--task", "digits", "--clients", "20", "--alpha", "0.3", "--model", "mlp")

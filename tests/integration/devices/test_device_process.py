@@ -26,6 +26,8 @@ from edgetrain.tasks import objects
 from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.session_cloud import PROJECT, DeployedApi
 
+pytestmark = pytest.mark.slow
+
 TASK = "porch"
 PHOTOGRAPHS = Path(skimage.__file__).parent / "data"
 

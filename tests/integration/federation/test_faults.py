@@ -4,6 +4,7 @@ import json
 from collections.abc import Callable
 
 import numpy as np
+import pytest
 
 from edgetrain import keys
 from edgetrain.client.runs import state_of
@@ -70,6 +71,7 @@ def test_a_missed_quorum_fails_and_the_run_can_be_resumed(player: Player) -> Non
     assert {client: kept[client] for client in standing} == {row.client: row.sha256 for row in standing.values()}
 
 
+@pytest.mark.slow
 def test_a_client_that_is_too_slow_is_refused(player: Player) -> None:
     """A batch sleeps beyond the round's deadline. Step Functions abandons its task, and the other updates count."""
     index = player.data(clients=3, seed=5)

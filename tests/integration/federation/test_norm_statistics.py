@@ -3,11 +3,15 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
+import pytest
+
 from edgetrain.client.data import Split
 from edgetrain.client.importing import import_task
 from edgetrain.simulation.simulate import simulate
 from edgetrain.tasks.digits import Digits
 from tests.integration.federation.conftest import Player
+
+pytestmark = pytest.mark.slow
 
 GIVEN = {"rounds": 2, "clients_per_round": 3, "seed": 7, "norm_statistics": "local"}
 DATA = Split(clients=4, alpha=0.5, seed=1)

@@ -78,6 +78,7 @@ def test_a_run_that_was_stopped_and_resumed_has_the_same_bytes(
     assert made(resumed) == made(undisturbed)
 
 
+@pytest.mark.slow
 def test_a_closing_that_is_lost_before_its_answer_leaves_the_same_bytes(
     player: Player, undisturbed: RunDocument, once
 ) -> None:
@@ -120,6 +121,7 @@ def test_the_model_learns(undisturbed: RunDocument) -> None:
 
 
 @pytest.mark.parametrize("name", ["fedavgm", "fedadagrad", "fedadam"])
+@pytest.mark.slow
 def test_the_other_strategies_are_played_and_an_outsider_recomputes_them(player: Player, name: str) -> None:
     player.data(clients=6, seed=1)
     given = {"rounds": 3, "clients_per_round": 3, "client": {"full_batch": True}, "strategy": {"name": name}}

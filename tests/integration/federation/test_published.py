@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import numpy as np
+import pytest
 import skimage.data
 from ai_edge_litert.interpreter import Interpreter
 
@@ -58,6 +59,7 @@ def test_a_classifier_answers_with_the_weights_that_were_trained(player: Player,
     np.testing.assert_allclose(answer(tmp_path, x)["logits"], inferred(tmp_path, x), rtol=1e-4, atol=1e-5)
 
 
+@pytest.mark.slow
 def test_a_detector_can_be_served(player: Player, tmp_path: Path) -> None:
     task = get_task("detection")
     source = PictureSource(task, GeneratedScenes(SCENES, seed=1), HoldOut(0.1, 1))

@@ -1,6 +1,6 @@
 """Every permission of the API's functions is necessary: without any single statement, its route fails.
 
-`make test` checks a sample (`--grant-seed`), `make test-grants` all statements.
+`make test-slow` checks a sample (`--grant-seed`), `make test-grants` all statements.
 """
 
 from collections.abc import Iterator
@@ -184,6 +184,7 @@ def test_what_no_request_needs_is_known(callers: Callers, needed_ones: list[Stat
     assert [statement.label for statement in statements if of_the_api(statement) and statement not in needed_ones] == []
 
 
+@pytest.mark.slow
 def test_each_route_needs_its_grants(
     callers: Callers, needed_ones: list[Statement], pytestconfig: pytest.Config
 ) -> None:

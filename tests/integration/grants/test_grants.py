@@ -1,6 +1,6 @@
 """Every permission is necessary: without any single statement, a run with all features fails.
 
-`make test` checks a sample (`--grant-seed`), `make test-grants` all statements.
+`make test-slow` checks a sample (`--grant-seed`), `make test-grants` all statements.
 """
 
 from typing import Final
@@ -74,6 +74,7 @@ def test_what_the_run_does_not_need_is_known(granted: Granted, needed_ones: list
     assert unknown == OF_OTHER_RUNS
 
 
+@pytest.mark.slow
 def test_a_run_needs_each_of_its_grants(
     granted: Granted, needed_ones: list[Statement], pytestconfig: pytest.Config
 ) -> None:

@@ -29,6 +29,8 @@ from stacks.packaging.serving import DOCKERFILE, build_serving, image_context
 from tests.integration.serving.conftest import LABEL_PERSON
 from tests.session_cloud import PROJECT
 
+pytestmark = pytest.mark.slow
+
 TARGET = "serve"
 
 

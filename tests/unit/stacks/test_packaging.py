@@ -12,6 +12,7 @@ from stacks.packaging.archive import digest, unpacked_bytes, write_zip
 from stacks.packaging.layers import ACCOUNTING_PARTS, RUNTIME_PARTS, build_layers, slim
 from stacks.packaging.wheels import LayerBuildFailed, pip_install, uv_install
 from stacks.targets import Architecture, Target, aws_target, host_target
+from tests.slow import slow_except
 
 AWS = aws_target("x86_64")
 InstallCommand = Callable[[Path, Target, Path], list[str]]
@@ -163,7 +164,7 @@ def test_a_cached_layer_is_not_built_again(installs: Installs, tmp_path: Path) -
     assert len(installs.asked) == 5
 
 
-@pytest.mark.parametrize("changed", ["target", "lock", "machine"])
+@pytest.mark.parametrize("changed", slow_except(["target", "lock", "machine"], "lock", "machine"))
 def test_what_a_layer_is_made_from_is_its_key(
     installs: Installs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changed: str
 ) -> None:

@@ -39,7 +39,10 @@ def sha256(body: bytes) -> str:
     return hashlib.sha256(body).hexdigest()
 
 
-@pytest.mark.parametrize(("task", "name"), PROGRAMS)
+@pytest.mark.parametrize(
+    ("task", "name"),
+    [pytest.param(task, name, marks=() if task == "digits" else pytest.mark.slow) for task, name in PROGRAMS],
+)
 def test_a_program_keeps_its_bytes(task, name):
     chosen = get_task(task)
     model = exporting.seeded(chosen.models()[name], 7)

@@ -7,14 +7,17 @@ from edgetrain.runtime import signatures
 from edgetrain.tasks import templates
 from edgetrain.tasks.lowering import NoFastForm, lower
 from edgetrain.tasks.variables import program_variables
+from tests.slow import slow_except
 from tests.unit.tasks.differentiating.layer_table import CLASSES, RANDOM, TRAINED
 from tests.unit.tasks.lowering.test_templates import answers, filled
 from tests.unit.tasks.networks import BATCH, exported_of, tensorflow_step
 
 RATE = 0.5
+#: The cases of `make test`.
+SAMPLE = ("words", "attention", "normalised by batches", "partly frozen", "used twice", "a model in a model")
 
 
-@pytest.mark.parametrize("case", TRAINED)
+@pytest.mark.parametrize("case", slow_except(TRAINED, *SAMPLE))
 def test_gradients_are_tensorflows(case):
     made = exported_of(case, TRAINED[case])
     with pytest.raises(NoFastForm):
@@ -38,6 +41,7 @@ def test_gradients_are_tensorflows(case):
 
 
 @pytest.mark.parametrize("case", RANDOM)
+@pytest.mark.slow
 def test_random_layers_have_tensorflows_gradients_with_the_same_numbers(case):
     made, rng = exported_of(case, RANDOM[case]), np.random.default_rng(3)
     x, noise = (rng.random(shape, np.float32) for shape in ((BATCH, *made.spec.x.shape), made.spec.noise))
@@ -62,7 +66,7 @@ def test_frozen_layers_are_constants_of_the_program():
     assert made.spec.statistics == ()
 
 
-@pytest.mark.parametrize("case", TRAINED)
+@pytest.mark.parametrize("case", slow_except(TRAINED, *SAMPLE))
 def test_a_filled_template_is_the_model(case):
     made = exported_of(case, TRAINED[case])
     x = np.random.default_rng(4).uniform(0, 3, (3, *made.spec.x.shape)).astype(np.float32)
