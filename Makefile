@@ -40,7 +40,7 @@ install: $(INSTALLED) ## install all locked packages (the other targets do this 
 
 # Without it programs run in LiteRT, which is slower.
 .venv/.engine: $(wildcard edgetrain/runtime/native/*.*) .venv/.installed
-	$(BIN)/python -m edgetrain.runtime.native.build || echo "edgetrain: programs will run under LiteRT"
+	$(BIN)/python -m edgetrain.runtime.native.build --cache build/engines || echo "edgetrain: programs will run under LiteRT"
 	@touch $@
 
 node_modules/.installed: package.json package-lock.json .venv/.locked

@@ -8,6 +8,7 @@ equal sources give equal bytes.
 import argparse
 import hashlib
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -82,6 +83,21 @@ def built(system: str, machine: str, cache: Path) -> Path:
     return made if made.is_file() else build(system, machine, folder)
 
 
+def install(system: str, machine: str, cache: Path | None, folder: Path = FOLDER) -> Path:
+    """Put a library into `folder`. With a `cache`, it is compiled only if its sources have changed.
+
+    Raises:
+        BuildFailed: see `build`.
+    """
+    if cache is None:
+        return build(system, machine, folder)
+    library = built(system, machine, cache)
+    folder.mkdir(parents=True, exist_ok=True)
+    # A running process may have loaded the old file, so it is replaced and not overwritten.
+    with tempfile.TemporaryDirectory(dir=folder, prefix=".build-") as scratch:
+        return Path(shutil.copy(library, scratch)).replace(folder / library.name)
+
+
 def _compiler(target: str, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "ziglang", "cc", "-target", target, *arguments]
 
@@ -98,15 +114,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prog="python -m edgetrain.runtime.native.build", description="Build the engine in C."
     )
     parser.add_argument("--all", action="store_true", help="for every system and machine that there is one for")
-    own = library_file()
-    targets = (
-        list(TARGETS) if parser.parse_args(arguments).all else [t for t in TARGETS if own and file_name(*t) == own.name]
-    )
+    parser.add_argument("--cache", type=Path, metavar="DIR", help="keep libraries here, and reuse them")
+    options, own = parser.parse_args(arguments), library_file()
+    targets = list(TARGETS) if options.all else [t for t in TARGETS if own and file_name(*t) == own.name]
     if not targets:
         sys.stderr.write("edgetrain: there is no engine in C for this machine: programs run in LiteRT\n")
     for system, machine in targets:
         try:
-            sys.stdout.write(f"{os.path.relpath(build(system, machine))}\n")
+            sys.stdout.write(f"{os.path.relpath(install(system, machine, options.cache))}\n")
         except BuildFailed as error:
             sys.stderr.write(f"edgetrain: {error}\n")
             return 1

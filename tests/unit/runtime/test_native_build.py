@@ -1,0 +1,25 @@
+"""Install the engine from a cache. The compiler is replaced: the tests of the packaging and of the wheel run it."""
+
+from edgetrain.runtime.native import build
+from edgetrain.runtime.native.library import file_name
+
+
+def test_a_cached_engine_is_compiled_once_and_replaces_the_installed_one(tmp_path, monkeypatch):
+    name, compiled = file_name("linux", "arm64"), []
+
+    def compile_into(system, machine, folder):
+        compiled.append((system, machine))
+        folder.mkdir(parents=True)
+        (folder / name).write_bytes(b"new")
+        return folder / name
+
+    monkeypatch.setattr(build, "build", compile_into)
+    installed = tmp_path / "libraries" / name
+    installed.parent.mkdir()
+    installed.write_bytes(b"old")
+    with installed.open("rb") as loaded:
+        for _ in range(2):
+            assert build.install("linux", "arm64", tmp_path / "cache", installed.parent) == installed
+        assert loaded.read() == b"old", "a process that uses the old library keeps it"
+    assert (installed.read_bytes(), compiled) == (b"new", [("linux", "arm64")])
+    assert list(installed.parent.iterdir()) == [installed]
