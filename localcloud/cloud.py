@@ -226,7 +226,8 @@ class EmbeddedCloud:
 
     def warm_up(self) -> None:
         """Load the service models for a deployment in a background thread, which takes a second."""
-        threading.Thread(target=self._warm_up, name="warm-up", daemon=True).start()
+        # Not a daemon: Python can crash if it shuts down while a thread imports a compiled library.
+        threading.Thread(target=self._warm_up, name="warm-up").start()
 
     def _warm_up(self) -> None:
         for name, signing_name in DEPLOYS.items():

@@ -1,14 +1,16 @@
 """The command line. Commands import boto3, TensorFlow and moto only when they run."""
 
+from edgetrain.cli.ending import safe_ending
 from edgetrain.garbage import collect_rarely
 
 
 def main() -> None:
     """Run the program `edgetrain`. Exit code: 0 success, 2 a user error, 1 any other failure."""
     collect_rarely()
-    from edgetrain.cli.app import app
+    with safe_ending():
+        from edgetrain.cli.app import app
 
-    app()
+        app()
 
 
 __all__ = ["main"]
