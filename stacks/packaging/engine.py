@@ -2,14 +2,18 @@
 
 import sys
 from pathlib import Path
+from typing import Final
 
 from edgetrain.runtime.native.build import BuildFailed, built
 from edgetrain.runtime.native.library import FOLDER, file_name
 from stacks.targets import Architecture
 
+#: The installation and the wheel use this folder, too, so each engine is compiled once.
+CACHE: Final = Path(__file__).parents[2] / "build" / "engines"
 
-def engine_library(architecture: Architecture, cache: Path) -> Path | None:
-    """Return the library for an architecture, either the installed one, or one that is built into `cache`.
+
+def engine_library(architecture: Architecture) -> Path | None:
+    """Return the library for an architecture, either the installed one, or one that is built into `CACHE`.
 
     Return None if neither is possible: functions then train with LiteRT, which is slower.
     """
@@ -17,7 +21,7 @@ def engine_library(architecture: Architecture, cache: Path) -> Path | None:
     if installed.is_file():
         return installed
     try:
-        return built("linux", architecture, cache / "engines")
+        return built("linux", architecture, CACHE)
     except BuildFailed as error:
         sys.stderr.write(f"edgetrain: functions will train in LiteRT, which is slower: {error}\n")
         return None

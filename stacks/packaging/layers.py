@@ -157,7 +157,7 @@ def _code_layer(target: Target, cache: Path) -> Path:
     for package in CODE_PACKAGES:
         sources += (root / package).rglob("*.py")
     entries = {f"{SITE}edgetrain/{path.relative_to(root).as_posix()}": path.read_bytes() for path in sources}
-    engine = engine_library(target.architecture, cache)
+    engine = engine_library(target.architecture)
     if engine is not None:
         entries[f"{SITE}edgetrain/runtime/native/libraries/{engine.name}"] = engine.read_bytes()
     archive = cache / f"code-{digest(entries)[:16]}.zip"

@@ -172,10 +172,6 @@ def test_what_a_layer_is_made_from_is_its_key(
     before = {build_layers(AWS, tmp_path).dependencies, build_layers(host, tmp_path).dependencies}
     assert len(before) == 2
     if changed == "target":
-        # The engine for another processor takes ten seconds to compile, so this test and the wheel share it.
-        engines = layers.PROJECT / "build" / "engines"
-        engines.mkdir(parents=True, exist_ok=True)
-        (tmp_path / "engines").symlink_to(engines)
         after = build_layers(aws_target("arm64"), tmp_path)
         assert "python/edgetrain/runtime/native/libraries/engine-linux-arm64.so" in names(after.code)
     elif changed == "lock":
