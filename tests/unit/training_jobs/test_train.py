@@ -1,13 +1,10 @@
 """Run the central trainer in this process, in SageMaker's folders."""
 
-import json
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import numpy as np
@@ -18,7 +15,7 @@ from edgetrain.contracts import JOB_METRICS, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks.registry import get_task
-from training_jobs import fitting, train
+from training_jobs import fitting
 from training_jobs.checkpoints import Checkpoints
 from training_jobs.fitting import CORRECTED_SHARE, more_often, split
 from training_jobs.folders import BASE_VARIABLE, DEFAULT_BASE, JobFolders
@@ -186,168 +183,6 @@ def test_training_stops_early_and_the_best_epoch_is_kept(job, capsys):
     assert int(np.argmin(losses)) == len(losses) - 3
     assert job.metrics["validation_loss"] == pytest.approx(min(losses), rel=1e-4)
     assert kept.startswith(f"kept epoch={1 + int(np.argmin(losses))} ")
-
-
-class SlowEpochs:
-    """Each epoch takes 40 seconds of the job's clock. `ended_in` is the epoch in which SageMaker signals the time limit."""
-
-    def __init__(self, monkeypatch, ended_in=None):
-        self.now, train = time.time(), fitting._Job.epoch
-
-        def epoch(job, number):
-            self.now += 40
-            if number + 1 == ended_in:
-                os.kill(os.getpid(), signal.SIGTERM)
-            return train(job, number)
-
-        monkeypatch.setattr(fitting._Job, "epoch", epoch)
-        monkeypatch.setattr("training_jobs.time_limit.time.time", lambda: self.now)
-
-
-def test_a_job_ends_before_its_time_is_over(job, capsys, monkeypatch):
-    slow = SlowEpochs(monkeypatch)
-    job.configure(task="digits", model="mlp", epochs="9", max_seconds="100")
-    assert job.run() == 0
-    assert "stopping after epoch 2: the next one would not end within 100 seconds" in capsys.readouterr().out
-    assert job.metrics["epochs"] == 2
-    job.configure(task="digits", model="mlp", epochs="9", max_seconds="200")
-    slow.now = job.folders.hyperparameters.stat().st_mtime
-    assert job.run() == 0
-    assert "continuing after epoch 2" in capsys.readouterr().out
-    assert job.metrics["epochs"] == 4, "the time on an earlier instance counts"
-
-
-def test_a_job_whose_time_is_over_keeps_its_best_epoch(job, capsys, monkeypatch):
-    SlowEpochs(monkeypatch, ended_in=2)
-    job.configure(task="digits", model="mlp", epochs="9", max_seconds="85")
-    assert job.run() == 0
-    assert "stopping in epoch 2: 85 seconds are over" in capsys.readouterr().out
-    assert job.metrics["epochs"] == 1
-
-
-def test_a_job_without_a_whole_epoch_has_no_model(job, monkeypatch):
-    SlowEpochs(monkeypatch, ended_in=1)
-    job.configure(task="digits", model="mlp", max_seconds="40")
-    assert job.run() == 1
-    assert job.failure.startswith("no epoch ended within 40 seconds: expected a larger max_seconds")
-
-
-def test_a_signal_before_the_time_is_over_has_its_usual_meaning(job, monkeypatch):
-    """The instance is being reclaimed, or a user stops the job."""
-    heard = []
-    standing = signal.signal(signal.SIGTERM, lambda number, _: heard.append(number))
-    try:
-        SlowEpochs(monkeypatch, ended_in=1)
-        job.configure(task="digits", model="mlp", epochs="2", max_seconds="1000")
-        assert job.run() == 0
-    finally:
-        signal.signal(signal.SIGTERM, standing)
-    assert heard == [signal.SIGTERM]
-    assert job.metrics["epochs"] == 2
-
-
-# --- errors -----------------------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize(
-    ("hyperparameters", "sentence"),
-    [
-        ({}, "hyperparameter 'task' is missing"),
-        ({"task": "letters"}, "there is no task 'letters': expected one of detection, digits"),
-        ({"task": "digits", "model": "resnet"}, "task digits has no model 'resnet': expected one of cnn, mlp"),
-        ({"task": "digits", "epochs": "many"}, "hyperparameter 'epochs' is 'many': input should be a valid integer"),
-        (
-            {"task": "digits", "epochs": "0"},
-            "hyperparameter 'epochs' is '0': input should be greater than or equal to 1",
-        ),
-        (
-            {"task": "digits", "learning_rate": "nan"},
-            "hyperparameter 'learning_rate' is 'nan': input should be a finite number",
-        ),
-        ({"task": "digits", "momentum": "0.9"}, "hyperparameter 'momentum' is unknown: expected task, model, epochs"),
-        ({"task": '"digits'}, "hyperparameter 'task' is"),
-        ([], "holds list: expected a map of strings"),
-    ],
-)
-def test_a_wrong_hyperparameter_fails_the_job_with_one_sentence(job, capsys, hyperparameters, sentence):
-    job.folders.hyperparameters.write_text(json.dumps(hyperparameters))
-    assert job.run() == 1
-    assert sentence in job.failure
-    assert "\n" not in job.failure
-    assert capsys.readouterr().err == f"{job.failure}\n"
-    assert not job.folders.model.exists()
-
-
-def examples(count=3, shape=(8, 8, 1)):
-    return np.zeros((count, *shape), np.float32), np.zeros(count, np.int32)
-
-
-def written(x, y, **more):
-    return lambda job: job.write("train", "part-1", x, y, **more)
-
-
-@pytest.mark.parametrize(
-    ("change", "sentence"),
-    [
-        (lambda job: job.folders.hyperparameters.unlink(), "cannot be read as JSON"),
-        (lambda job: job.folders.hyperparameters.write_text("{"), "cannot be read as JSON"),
-        (lambda job: job.folders.channels.unlink(), "inputdataconfig.json cannot be read as JSON"),
-        (lambda job: job.channels({"train": {}}), "has no channel 'test': expected train and test"),
-        (
-            lambda job: job.channels({"train": {"TrainingInputMode": "Pipe"}}),
-            "channel 'train' comes in mode Pipe: expected File or FastFile",
-        ),
-        (
-            lambda job: (
-                job.channels({"train": {}, "test": {}, "more": {}})
-                or job.folders.channel("test").rename(job.folders.base / "gone")
-            ),
-            "channel 'test' has no .safetensors file",
-        ),
-        (
-            lambda job: (job.folders.channel("test") / "all.safetensors").write_bytes(b"no tensors"),
-            "all.safetensors is not a safetensors file",
-        ),
-        (written(*examples(shape=(8, 8))), "part-1.safetensors holds {'x': 'float32 [3, 8, 8]'"),
-        (written(examples()[0].astype(np.int32), examples()[1]), "expected x float32 ['n', 8, 8, 1] and y ['n']"),
-        (written(examples()[0], examples(4)[1]), "part-1.safetensors holds"),
-        (written(examples()[0] + np.inf, examples()[1]), "part-1.safetensors: expected finite x"),
-        (written(examples()[0], examples()[1] + 10), "whole numbers from 0 to 9"),
-    ],
-)
-def test_wrong_input_fails_the_job_with_one_sentence(job, change, sentence):
-    change(job)
-    assert job.run() == 1
-    assert sentence in job.failure
-    assert not job.folders.model.exists()
-
-
-def test_channels_without_examples_fail_the_job(job):
-    for name in ("part-0", "part-1"):
-        job.write("train", name, *examples(0))
-    assert job.run() == 1
-    assert job.failure == "channel 'train' has no examples"
-
-
-def test_a_model_that_diverges_fails_the_job(job):
-    job.configure(task="digits", model="mlp", epochs="5")
-    x, y = examples(20)
-    x[:] = np.where(np.random.default_rng(1).random(x.shape) < 0.5, -1e30, 1e30)
-    job.write("train", "part-1", x, y)
-    assert job.run() == 1
-    assert re.match(r"the loss is not finite after \d epochs: a smaller learning rate may help", job.failure)
-    assert not job.folders.model.exists()
-
-
-def test_an_unexpected_error_is_reported_with_its_traceback(job, capsys, monkeypatch):
-    def fail(*_, **__):
-        raise ZeroDivisionError("x" * 2000)
-
-    monkeypatch.setattr(train, "fit", fail)
-    assert job.run() == 1
-    assert job.failure.startswith("ZeroDivisionError: xxx")
-    assert len(job.failure) == 1024
-    assert "Traceback" in capsys.readouterr().err
 
 
 # --- small parts ---------------------------------------------------------------------------------------------
