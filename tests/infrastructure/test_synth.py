@@ -43,7 +43,9 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("target", slow_except(["aws", "host"], "host"))
-def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: Path, aws: Assembly) -> None:
+def test_synth_is_offline_and_gives_the_same_bytes_twice(
+    target: str, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
     archives = build_layers(make_target(target))  # this run may download; the next ones use the cache
     folders = [tmp_path / "one", tmp_path / "two"]
     apps = [start_app(folders[0], target=target), start_app(folders[1], target=target, validates=False)]
@@ -55,6 +57,7 @@ def test_synth_is_offline_and_gives_the_same_bytes_twice(target: str, tmp_path: 
     deployed = {path.read_bytes() for path in vars(archives).values()}
     assert deployed <= set(one.values())
     if target == "aws":  # the other tests here use the deployed templates
+        aws = request.getfixturevalue("aws")
         for stack in STACKS:
             assert snapshot(Assembly(folders[0]), stack) == snapshot(aws, stack)
 
