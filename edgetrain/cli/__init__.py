@@ -1,12 +1,13 @@
 """The command line. Commands import boto3, TensorFlow and moto only when they run."""
 
-from edgetrain.cli.ending import safe_ending
 from edgetrain.garbage import collect_rarely
 
 
 def main() -> None:
     """Run the program `edgetrain`. Exit code: 0 success, 2 a user error, 1 any other failure."""
     collect_rarely()
+    from edgetrain.cli.ending import safe_ending
+
     with safe_ending():
         from edgetrain.cli.app import app
 
