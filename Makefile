@@ -78,9 +78,9 @@ demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: t
 PYTEST_PARTS := $(addprefix part-,integration unit e2e faults cli infrastructure)
 # One more than there are processors, because tests also wait.
 JOBS ?= $(shell expr $$(nproc) + 1)
-# MARKS selects the tests of the parts. Without it they run all.
-IN_PARTS = echo "edgetrain: running the tests in parts, $(JOBS) at a time. Each part prints its results when it ends, after some minutes."; \
-	$(MAKE) --no-print-directory --jobs=$(JOBS) --output-sync=target --keep-going
+# Under `make --jobs=N`, the parts of all targets share these N jobs.
+IN_PARTS = echo "edgetrain: running the tests in parts. Each part prints its results when it ends, after some minutes."; \
+	$(MAKE) --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,--jobs=$(JOBS)) --output-sync=target --keep-going
 
 .PHONY: test
 test: $(INSTALLED) ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
@@ -91,6 +91,7 @@ test-slow: $(INSTALLED) ## run the application's tests with the mark `slow`
 	+@$(IN_PARTS) $(PYTEST_PARTS) MARKS=slow
 
 .PHONY: $(PYTEST_PARTS) part-web
+# MARKS selects the tests of a part. Without it, the part runs all.
 TESTS = tests/$*
 part-integration: TESTS = tests/integration --ignore=tests/integration/cli
 part-cli: TESTS = tests/integration/cli
@@ -100,14 +101,26 @@ $(PYTEST_PARTS): part-%: $(INSTALLED)
 part-web: $(INSTALLED)
 	$(WEB) test
 
-.PHONY: test-walkthroughs
-test-walkthroughs: $(INSTALLED) ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
-	$(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder tests/walkthroughs
+# A part for each file, the longest first.
+LONG_WALKTHROUGHS := demo_central cdk notebooks demos the_loop fine_tuning wheel first_federation
+WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))
+WALKTHROUGH_PARTS := $(addprefix walkthrough-,$(LONG_WALKTHROUGHS) $(filter-out $(LONG_WALKTHROUGHS),$(WALKTHROUGHS)))
 
-.PHONY: test-localcloud
+.PHONY: test-walkthroughs $(WALKTHROUGH_PARTS)
+test-walkthroughs: $(INSTALLED) ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
+	+@$(IN_PARTS) $(WALKTHROUGH_PARTS)
+
+$(WALKTHROUGH_PARTS): walkthrough-%: $(INSTALLED)
+	$(BIN)/python -m pytest --quiet tests/walkthroughs/test_$*.py
+
+LOCALCLOUD_PARTS := localcloud-unit localcloud-integration
+
+.PHONY: test-localcloud $(LOCALCLOUD_PARTS)
 test-localcloud: $(PACKAGES) ## run the tests of the embedded cloud (localcloud/)
-	$(BIN)/python -m pytest -n 2 --dist loadfile localcloud/tests/unit
-	$(BIN)/python -m pytest -n 2 --dist loadfile localcloud/tests/integration
+	+@$(IN_PARTS) $(LOCALCLOUD_PARTS)
+
+$(LOCALCLOUD_PARTS): localcloud-%: $(PACKAGES)
+	$(BIN)/python -m pytest --quiet localcloud/tests/$*
 
 .PHONY: coverage
 coverage: $(INSTALLED) ## run `make test` with the slow tests, and measure the coverage (the unit tests take twice as long)
