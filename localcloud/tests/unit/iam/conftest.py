@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from boto3.session import Session as Boto3Session
+from botocore.session import get_session
 
 from localcloud.durable import Store
 from localcloud.dynamodb import DynamoDbApi
@@ -22,10 +23,18 @@ from localcloud.loopback import Loopback
 from localcloud.moto_app import MotoApplication
 from localcloud.place import ACCOUNT, REGION
 from localcloud.s3 import S3Api
+from localcloud.service_models import model_loader
 
 #: Trust policy of the roles in these tests.
 TO_ACCOUNT = {"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": ["sts:AssumeRole", "sts:TagSession"]}
 Clients = Callable[[str], Any]
+
+
+def session_with(key: str, secret: str, token: str | None = None) -> Boto3Session:
+    """Return a session with these keys, which does not parse the services' models again."""
+    core = get_session()
+    core.register_component("data_loader", model_loader())
+    return Boto3Session(key, secret, token, REGION, botocore_session=core)
 
 
 @dataclass
@@ -59,9 +68,7 @@ class Guarded:
 
     def with_keys(self, key: str, secret: str, token: str | None) -> Clients:
         loopback = Loopback(self.front)
-        loopback._session = Boto3Session(
-            aws_access_key_id=key, aws_secret_access_key=secret, aws_session_token=token, region_name=REGION
-        )
+        loopback._session = session_with(key, secret, token)
         return loopback.client
 
     def as_role(self, arn: str, by: Clients | None = None, **more: Any) -> Clients:

@@ -9,14 +9,13 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 import pytest
-from boto3.session import Session
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from localcloud.iam.acting import acting_as
 from localcloud.iam.authoriser import NotAuthorised
 from localcloud.iam.needs import Need
-from localcloud.tests.unit.iam.conftest import Guarded, grant
+from localcloud.tests.unit.iam.conftest import Guarded, grant, session_with
 from localcloud.wsgi import Reply, call
 
 
@@ -103,7 +102,7 @@ def raw(cloud: Guarded, url: str, method: str = "GET", body: bytes = b"", **head
 @pytest.mark.parametrize("version", ["s3v4", "s3"])
 def test_a_presigned_url_acts_as_its_signer_and_ends(cloud: Guarded, bucket: str, version: str) -> None:
     given = cloud.assume(cloud.role(grant("s3:GetObject", f"arn:aws:s3:::{bucket}/a/*")))
-    session = Session(given["AccessKeyId"], given["SecretAccessKey"], given["SessionToken"], "us-east-1")
+    session = session_with(given["AccessKeyId"], given["SecretAccessKey"], given["SessionToken"])
     s3 = session.client("s3", endpoint_url="http://localhost", config=Config(signature_version=version))
     sign = s3.generate_presigned_url
     there = sign("get_object", Params={"Bucket": bucket, "Key": "a/there"})
@@ -115,7 +114,7 @@ def test_a_presigned_url_acts_as_its_signer_and_ends(cloud: Guarded, bucket: str
 
 def test_a_presigned_upload_accepts_the_announced_body_once(cloud: Guarded, bucket: str) -> None:
     given = cloud.assume(cloud.role(grant("s3:PutObject", f"arn:aws:s3:::{bucket}/*")))
-    session = Session(given["AccessKeyId"], given["SecretAccessKey"], given["SessionToken"], "us-east-1")
+    session = session_with(given["AccessKeyId"], given["SecretAccessKey"], given["SessionToken"])
     client = session.client("s3", endpoint_url="http://localhost", config=Config(signature_version="s3v4"))
     checksum = base64.b64encode(hashlib.sha256(b"update").digest()).decode()
     headers = {"If-None-Match": "*", "x-amz-checksum-sha256": checksum}

@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from boto3.session import Session
 from botocore.awsrequest import AWSResponse
 from botocore.config import Config
 
@@ -16,6 +15,7 @@ from localcloud.iam.needs import Need
 from localcloud.iam.requests import Requests
 from localcloud.identity import service_of
 from localcloud.loopback import environ_of
+from localcloud.tests.unit.iam.conftest import session_with
 from localcloud.wsgi import Request
 
 MACHINE = "arn:aws:states:us-east-1:123456789012:stateMachine:m"
@@ -43,7 +43,7 @@ def needs(service: str, ask: Callable[[Any], Any]) -> list[Need]:
         return AWSResponse(request.url, 400, headers, raw)
 
     config = Config(retries={"total_max_attempts": 1}, parameter_validation=False, s3={"addressing_style": "path"})
-    client = Session("k", "s", region_name="us-east-1").client(service, endpoint_url="http://localhost", config=config)
+    client = session_with("k", "s").client(service, endpoint_url="http://localhost", config=config)
     client.meta.events.register("before-send", read)
     with pytest.raises(Exception):  # noqa: B017 - nobody answers
         ask(client)
