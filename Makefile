@@ -74,23 +74,34 @@ demo-edge: $(PACKAGES) $(WEB_NPM) ## demonstrate training in browsers and phones
 demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: train, serve, correct, retrain, update (build/demo-central)
 	$(BIN)/edgetrain demo-central --out build/demo-central
 
-# Each part of `make test` is one process, so that it imports its libraries and deploys its cloud once. The longest parts come first.
-PYTEST_PARTS := $(addprefix part-,integration unit e2e faults cli infrastructure)
-# One more than there are processors, because tests also wait.
+# Each part is one process, so that it imports its libraries and deploys its cloud once. The longest parts come first.
+PYTEST_PARTS := $(addprefix part-,unit integration e2e faults cli infrastructure)
+LONG_WALKTHROUGHS := demo_central cdk notebooks demos the_loop fine_tuning wheel first_federation
+WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))
+WALKTHROUGH_PARTS := $(addprefix walkthrough-,$(LONG_WALKTHROUGHS) $(filter-out $(LONG_WALKTHROUGHS),$(WALKTHROUGHS)))
+LOCALCLOUD_PARTS := localcloud-unit localcloud-integration
+# One more than there are processors, because tests also wait. Under `make --jobs=N`, the parts share these N jobs instead.
 JOBS ?= $(shell expr $$(nproc) + 1)
-# Under `make --jobs=N`, the parts of all targets share these N jobs.
 IN_PARTS = echo "edgetrain: running the tests in parts. Each part prints its results when it ends, after some minutes."; \
 	$(MAKE) --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,--jobs=$(JOBS)) --output-sync=target --keep-going
 
-.PHONY: test
-test: $(INSTALLED) ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
-	+@$(IN_PARTS) $(PYTEST_PARTS) part-web MARKS="not slow"
+.PHONY: test test-slow test-walkthroughs test-localcloud parts
+test: parts ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
+test-slow: parts ## run the application's tests with the mark `slow`
+test-walkthroughs: parts ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
+test-localcloud: parts ## run the tests of the embedded cloud (localcloud/)
 
-.PHONY: test-slow
-test-slow: $(INSTALLED) ## run the application's tests with the mark `slow`
-	+@$(IN_PARTS) $(PYTEST_PARTS) MARKS=slow
+# The targets on one command line share one queue of parts. With both `test` and `test-slow`, a part runs once, with all its tests.
+asked = $(filter $1,$(MAKECMDGOALS))
+parts: $(PACKAGES) $(if $(call asked,test test-slow test-walkthroughs),$(INSTALLED))
+	+@$(IN_PARTS) \
+		$(if $(call asked,test test-slow),$(PYTEST_PARTS)) \
+		$(if $(call asked,test-walkthroughs),$(WALKTHROUGH_PARTS)) \
+		$(if $(call asked,test-localcloud),$(LOCALCLOUD_PARTS)) \
+		$(if $(call asked,test),part-web) \
+		MARKS="$(if $(call asked,test),$(if $(call asked,test-slow),,not slow),slow)"
 
-.PHONY: $(PYTEST_PARTS) part-web
+.PHONY: $(PYTEST_PARTS) part-web $(WALKTHROUGH_PARTS) $(LOCALCLOUD_PARTS)
 # MARKS selects the tests of a part. Without it, the part runs all.
 TESTS = tests/$*
 part-integration: TESTS = tests/integration --ignore=tests/integration/cli
@@ -101,23 +112,8 @@ $(PYTEST_PARTS): part-%: $(INSTALLED)
 part-web: $(INSTALLED)
 	$(WEB) test
 
-# A part for each file, the longest first.
-LONG_WALKTHROUGHS := demo_central cdk notebooks demos the_loop fine_tuning wheel first_federation
-WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))
-WALKTHROUGH_PARTS := $(addprefix walkthrough-,$(LONG_WALKTHROUGHS) $(filter-out $(LONG_WALKTHROUGHS),$(WALKTHROUGHS)))
-
-.PHONY: test-walkthroughs $(WALKTHROUGH_PARTS)
-test-walkthroughs: $(INSTALLED) ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
-	+@$(IN_PARTS) $(WALKTHROUGH_PARTS)
-
 $(WALKTHROUGH_PARTS): walkthrough-%: $(INSTALLED)
 	$(BIN)/python -m pytest --quiet tests/walkthroughs/test_$*.py
-
-LOCALCLOUD_PARTS := localcloud-unit localcloud-integration
-
-.PHONY: test-localcloud $(LOCALCLOUD_PARTS)
-test-localcloud: $(PACKAGES) ## run the tests of the embedded cloud (localcloud/)
-	+@$(IN_PARTS) $(LOCALCLOUD_PARTS)
 
 $(LOCALCLOUD_PARTS): localcloud-%: $(PACKAGES)
 	$(BIN)/python -m pytest --quiet localcloud/tests/$*

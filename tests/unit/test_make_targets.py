@@ -1,0 +1,38 @@
+"""The Makefile's test targets select the right tests, and CI runs every test file once."""
+
+import os
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+
+
+def pytest_calls(*targets):
+    """Return the marks and the test files of each call of pytest that the targets would make."""
+    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MARKS", "COVERED")}
+    command = ["make", "--dry-run", *targets]
+    lines = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout
+    calls = [shlex.split(line.partition(" -m pytest ")[2]) for line in lines.splitlines() if " -m pytest " in line]
+    return [(words[words.index("-m") + 1] if "-m" in words else "", files_of(words)) for words in calls]
+
+
+def files_of(words):
+    chosen = [ROOT / word for word in words if word.startswith(("tests/", "localcloud/"))]
+    ignored = [ROOT / word.removeprefix("--ignore=") for word in words if word.startswith("--ignore=")]
+    found = [file for path in chosen for file in (path.rglob("test_*.py") if path.is_dir() else [path])]
+    return [file for file in found if not any(map(file.is_relative_to, ignored))]
+
+
+@pytest.mark.parametrize(("targets", "marks"), [("test", "not slow"), ("test-slow", "slow"), ("test test-slow", "")])
+def test_the_targets_select_by_marks(targets, marks):
+    assert {found for found, _ in pytest_calls(*targets.split())} == {marks}
+
+
+def test_ci_runs_every_test_file_once():
+    (line,) = [line for line in (ROOT / ".ci" / "run").read_text().splitlines() if line.startswith("make ")]
+    calls = pytest_calls(*line.split()[1:])
+    assert {marks for marks, _ in calls} == {""}
+    assert sorted(file for _, files in calls for file in files) == sorted(files_of(["tests/", "localcloud/tests"]))
