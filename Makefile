@@ -75,7 +75,10 @@ demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: t
 	$(BIN)/edgetrain demo-central --out build/demo-central
 
 # Each part is one process, so that it imports its libraries and deploys its cloud once. The longest parts come first.
-PYTEST_PARTS := $(addprefix part-,unit integration e2e faults cli infrastructure)
+PARTS := unit integration e2e faults cli infrastructure
+WHOLE_PARTS := $(addprefix part-,$(PARTS))
+QUICK_PARTS := $(addprefix quick-,$(PARTS))
+SLOW_PARTS := $(addprefix slow-,$(PARTS))
 LONG_WALKTHROUGHS := demo_central cdk notebooks demos the_loop fine_tuning wheel first_federation
 WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))
 WALKTHROUGH_PARTS := $(addprefix walkthrough-,$(LONG_WALKTHROUGHS) $(filter-out $(LONG_WALKTHROUGHS),$(WALKTHROUGHS)))
@@ -85,29 +88,33 @@ JOBS ?= $(shell expr $$(nproc) + 1)
 IN_PARTS = echo "edgetrain: running the tests in parts. Each part prints its results when it ends, after some minutes."; \
 	$(MAKE) --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,--jobs=$(JOBS)) --output-sync=target --keep-going
 
-.PHONY: test test-slow test-walkthroughs test-localcloud parts
-test: parts ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
-test-slow: parts ## run the application's tests with the mark `slow`
-test-walkthroughs: parts ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
-test-localcloud: parts ## run the tests of the embedded cloud (localcloud/)
+.PHONY: test test-slow test-walkthroughs test-localcloud queue
+test: queue ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
+test-slow: queue ## run the application's tests with the mark `slow`
+test-walkthroughs: queue ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
+test-localcloud: queue ## run the tests of the embedded cloud (localcloud/)
 
-# The targets on one command line share one queue of parts. With both `test` and `test-slow`, a part runs once, with all its tests.
-asked = $(filter $1,$(MAKECMDGOALS))
-parts: $(PACKAGES) $(if $(call asked,test test-slow test-walkthroughs),$(INSTALLED))
-	+@$(IN_PARTS) \
-		$(if $(call asked,test test-slow),$(PYTEST_PARTS)) \
-		$(if $(call asked,test-walkthroughs),$(WALKTHROUGH_PARTS)) \
-		$(if $(call asked,test-localcloud),$(LOCALCLOUD_PARTS)) \
-		$(if $(call asked,test),part-web) \
-		MARKS="$(if $(call asked,test),$(if $(call asked,test-slow),,not slow),slow)"
+# The targets on one command line share one queue of parts, so that no processor waits for the end of a target.
+PARTS_OF_test := $(QUICK_PARTS) part-web
+PARTS_OF_test-slow := $(SLOW_PARTS)
+PARTS_OF_test-walkthroughs := $(WALKTHROUGH_PARTS)
+PARTS_OF_test-localcloud := $(LOCALCLOUD_PARTS)
+queue: $(if $(filter-out test-localcloud,$(MAKECMDGOALS)),$(INSTALLED),$(PACKAGES))
+	+@$(IN_PARTS) $(foreach goal,$(MAKECMDGOALS),$(PARTS_OF_$(goal)))
 
-.PHONY: $(PYTEST_PARTS) part-web $(WALKTHROUGH_PARTS) $(LOCALCLOUD_PARTS)
-# MARKS selects the tests of a part. Without it, the part runs all.
-TESTS = tests/$*
-part-integration: TESTS = tests/integration --ignore=tests/integration/cli
-part-cli: TESTS = tests/integration/cli
-$(PYTEST_PARTS): part-%: $(INSTALLED)
-	$(if $(COVERED),COVERAGE_FILE=.coverage.$* )$(BIN)/python -m pytest --quiet -m "$(MARKS)" $(COVERED) $(TESTS)
+.PHONY: $(WHOLE_PARTS) $(QUICK_PARTS) $(SLOW_PARTS) part-web $(WALKTHROUGH_PARTS) $(LOCALCLOUD_PARTS)
+TESTS_OF_integration := tests/integration --ignore=tests/integration/cli
+TESTS_OF_cli := tests/integration/cli
+PYTEST_PART = $(BIN)/python -m pytest --quiet $(or $(TESTS_OF_$*),tests/$*)
+
+$(WHOLE_PARTS): part-%: $(INSTALLED)
+	$(if $(COVERED),COVERAGE_FILE=.coverage.$* )$(PYTEST_PART) $(COVERED)
+
+$(QUICK_PARTS): quick-%: $(INSTALLED)
+	$(PYTEST_PART) -m "not slow"
+
+$(SLOW_PARTS): slow-%: $(INSTALLED)
+	$(PYTEST_PART) -m slow
 
 part-web: $(INSTALLED)
 	$(WEB) test
@@ -121,7 +128,7 @@ $(LOCALCLOUD_PARTS): localcloud-%: $(PACKAGES)
 .PHONY: coverage
 coverage: $(INSTALLED) ## run `make test` with the slow tests, and measure the coverage (the unit tests take twice as long)
 	$(BIN)/coverage erase
-	+@$(IN_PARTS) $(PYTEST_PARTS) part-web COVERED="--cov --cov-report="
+	+@$(IN_PARTS) $(WHOLE_PARTS) part-web COVERED="--cov --cov-report="
 	$(BIN)/coverage combine
 	$(BIN)/coverage report
 

@@ -58,8 +58,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if kind not in KINDS:
             raise pytest.UsageError(f"{item.path}: a test lives in one of tests/{{{','.join(KINDS)}}}/")
         item.add_marker(kind)
-    # The slow tests come last, so that the others run as they do in `make test`.
-    items.sort(key=lambda item: item.get_closest_marker("slow") is not None)
     if in_an_account():
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("account") is None])
         items[:] = [item for item in items if item.get_closest_marker("account") is not None]

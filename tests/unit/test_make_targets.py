@@ -1,4 +1,4 @@
-"""The Makefile's test targets select the right tests, and CI runs every test file once."""
+"""The Makefile's test targets select the right tests, and CI runs every test once."""
 
 import os
 import shlex
@@ -12,7 +12,7 @@ ROOT = Path(__file__).parents[2]
 
 def pytest_calls(*targets):
     """Return the marks and the test files of each call of pytest that the targets would make."""
-    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "MARKS", "COVERED")}
+    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "COVERED")}
     command = ["make", "--dry-run", *targets]
     lines = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout
     calls = [shlex.split(line.partition(" -m pytest ")[2]) for line in lines.splitlines() if " -m pytest " in line]
@@ -26,13 +26,15 @@ def files_of(words):
     return [file for file in found if not any(map(file.is_relative_to, ignored))]
 
 
-@pytest.mark.parametrize(("targets", "marks"), [("test", "not slow"), ("test-slow", "slow"), ("test test-slow", "")])
-def test_the_targets_select_by_marks(targets, marks):
-    assert {found for found, _ in pytest_calls(*targets.split())} == {marks}
+@pytest.mark.parametrize(("target", "marks"), [("test", "not slow"), ("test-slow", "slow"), ("coverage", "")])
+def test_a_target_selects_by_marks(target, marks):
+    assert {found for found, _ in pytest_calls(target)} == {marks}
 
 
-def test_ci_runs_every_test_file_once():
+def test_ci_runs_every_test_once():
     (line,) = [line for line in (ROOT / ".ci" / "run").read_text().splitlines() if line.startswith("make ")]
-    calls = pytest_calls(*line.split()[1:])
-    assert {marks for marks, _ in calls} == {""}
-    assert sorted(file for _, files in calls for file in files) == sorted(files_of(["tests/", "localcloud/tests"]))
+    selected = {file: [] for file in files_of(["tests/", "localcloud/tests"])}
+    for marks, files in pytest_calls(*line.split()[1:]):
+        for file in files:
+            selected[file].append(marks)
+    assert {file: marks for file, marks in selected.items() if marks not in ([""], ["not slow", "slow"])} == {}
