@@ -19,18 +19,22 @@ ENDPOINT = "http://localhost"
 KEY = "localcloud"
 
 
+def session_with(key: str, secret: str, token: str | None = None) -> Any:
+    """Return a boto3 session with these keys, which does not parse the services' models again."""
+    from boto3.session import Session
+    from botocore.session import get_session
+
+    core = get_session()
+    core.register_component("data_loader", model_loader())
+    return Session(key, secret, token, REGION, botocore_session=core)
+
+
 class Loopback:
     """boto3 clients whose requests an application answers in the calling thread."""
 
     def __init__(self, application: Application) -> None:
-        from boto3.session import Session
-        from botocore.session import get_session
-
         self._application = application
-        core = get_session()
-        core.register_component("data_loader", model_loader())
-        keys = {"aws_access_key_id": KEY, "aws_secret_access_key": KEY}
-        self._session: Any = Session(botocore_session=core, region_name=REGION, **keys)
+        self._session = session_with(KEY, KEY)
         self._clients: dict[str, Any] = {}
         self._lock = threading.Lock()
 

@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from boto3.session import Session as Boto3Session
-from botocore.session import get_session
 
 from localcloud.durable import Store
 from localcloud.dynamodb import DynamoDbApi
@@ -19,22 +17,14 @@ from localcloud.iam.iam_api import IamApi
 from localcloud.iam.policies import CURRENT
 from localcloud.iam.sts_api import StsApi
 from localcloud.kms import KmsApi
-from localcloud.loopback import Loopback
+from localcloud.loopback import Loopback, session_with
 from localcloud.moto_app import MotoApplication
-from localcloud.place import ACCOUNT, REGION
+from localcloud.place import ACCOUNT
 from localcloud.s3 import S3Api
-from localcloud.service_models import model_loader
 
 #: Trust policy of the roles in these tests.
 TO_ACCOUNT = {"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Action": ["sts:AssumeRole", "sts:TagSession"]}
 Clients = Callable[[str], Any]
-
-
-def session_with(key: str, secret: str, token: str | None = None) -> Boto3Session:
-    """Return a session with these keys, which does not parse the services' models again."""
-    core = get_session()
-    core.register_component("data_loader", model_loader())
-    return Boto3Session(key, secret, token, REGION, botocore_session=core)
 
 
 @dataclass

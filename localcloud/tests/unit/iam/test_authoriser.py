@@ -15,7 +15,8 @@ from botocore.exceptions import ClientError
 from localcloud.iam.acting import acting_as
 from localcloud.iam.authoriser import NotAuthorised
 from localcloud.iam.needs import Need
-from localcloud.tests.unit.iam.conftest import Guarded, grant, session_with
+from localcloud.loopback import session_with
+from localcloud.tests.unit.iam.conftest import Guarded, grant
 from localcloud.wsgi import Reply, call
 
 

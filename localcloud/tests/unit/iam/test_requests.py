@@ -14,8 +14,7 @@ from localcloud.iam.composed import ObservationFile, read_observations
 from localcloud.iam.needs import Need
 from localcloud.iam.requests import Requests
 from localcloud.identity import service_of
-from localcloud.loopback import environ_of
-from localcloud.tests.unit.iam.conftest import session_with
+from localcloud.loopback import environ_of, session_with
 from localcloud.wsgi import Request
 
 MACHINE = "arn:aws:states:us-east-1:123456789012:stateMachine:m"
