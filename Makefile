@@ -58,6 +58,9 @@ web: $(PACKAGES) $(WEB_NPM) ## build the web app into web/dist, and print the si
 	$(WEB) run build
 	$(WEB) run size
 
+# Another target's `npm ci` must not replace node_modules while a demonstration reads it (make --jobs).
+demo demo-see demo-edge demo-central: | $(if $(word 2,$(MAKECMDGOALS)),$(INSTALLED))
+
 .PHONY: demo
 demo: $(PACKAGES) ## demonstrate a federation: deploy, train 20 clients for 10 rounds, plot (build/demo)
 	$(BIN)/edgetrain demo --out build/demo

@@ -1,4 +1,4 @@
-"""The Makefile's test targets select the right tests, and CI runs every test once."""
+"""The Makefile's targets select the right tests and wait for their packages, and CI runs every test once."""
 
 import os
 import shlex
@@ -10,11 +10,16 @@ import pytest
 ROOT = Path(__file__).parents[2]
 
 
+def dry_run(*words):
+    """Return the commands that make would run."""
+    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "COVERED")}
+    command = ["make", "--dry-run", *words]
+    return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout
+
+
 def pytest_calls(*targets):
     """Return the marks and the test files of each call of pytest that the targets would make."""
-    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "COVERED")}
-    command = ["make", "--dry-run", *targets]
-    lines = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout
+    lines = dry_run(*targets)
     calls = [shlex.split(line.partition(" -m pytest ")[2]) for line in lines.splitlines() if " -m pytest " in line]
     return [(words[words.index("-m") + 1] if "-m" in words else "", files_of(words)) for words in calls]
 
@@ -38,3 +43,10 @@ def test_ci_runs_every_test_once():
         for file in files:
             selected[file].append(marks)
     assert {file: marks for file, marks in selected.items() if marks not in ([""], ["not slow", "slow"])} == {}
+
+
+@pytest.mark.parametrize("demo", ["demo", "demo-see", "demo-edge", "demo-central"])
+def test_a_demonstration_waits_for_the_packages_of_another_target(demo):
+    lines = dry_run("--always-make", demo, "lint")
+    assert lines.count("npm ci") == 2
+    assert lines.rindex("npm ci") < lines.index(f"edgetrain {demo} ")
