@@ -25,7 +25,11 @@ BEYOND: Final = "Skipped all objects of an image except the {most} largest"
 
 @dataclass(frozen=True, slots=True)
 class AnnotatedPicture:
-    """A picture with its size in pixels and its boxes; `where` is the beginning of error messages, `read` returns its bytes."""
+    """A picture with its size in pixels and its boxes; `where` is the beginning of error messages, `read` returns its bytes.
+
+    `held_out` says whether it is a test picture; None leaves that to the import. `validation` marks a picture of the set's own validation
+    split, which is not held out.
+    """
 
     id: int
     name: str
@@ -36,6 +40,7 @@ class AnnotatedPicture:
     boxes: Sequence[Box]
     where: str
     read: Callable[[], bytes]
+    validation: bool = False
 
 
 class PictureCollection(ABC):
@@ -43,6 +48,10 @@ class PictureCollection(ABC):
 
     kind: ClassVar[str]
     labels: tuple[str, ...]
+    #: The largest number of boxes in one picture, or 0 if it is unknown.
+    most_objects: int = 0
+    #: Whether the set has its own validation split.
+    has_validation: bool = False
 
     @property
     def notes(self) -> Sequence[str]:
