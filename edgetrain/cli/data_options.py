@@ -102,12 +102,14 @@ class DataOptions:
 
         if self.coco is None:
             return PictureSource(task, GeneratedScenes(self.generate or 0, seed), replace(hold_out, together=0))
-        if self.images is None:
+        if self.images is None and not self.coco.is_dir():
             raise UsageError("--coco also requires --images with the folder of the images")
-        if not self.coco.is_file():
+        if not self.coco.exists():
             raise UsageError(f"--coco {self.coco}: expected an annotation file, such as instances_train2017.json")
         classes = () if task.takes_labels() else task.labels
-        collection = CocoFolder(self.coco, _folder("images", self.images), self.clients, classes)
+        collection = CocoFolder(self.coco, self.images and _folder("images", self.images), self.clients, classes)
+        if collection.has_test and self.test_share is not None:
+            raise UsageError("--test-share cannot be used with data that have their own test set: leave it out")
         return PictureSource(task, collection, hold_out)
 
 

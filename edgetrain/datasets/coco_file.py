@@ -13,21 +13,13 @@ import numpy as np
 
 from edgetrain.datasets.boxes import EXPECTED as PIXELS
 from edgetrain.datasets.coco_things import Things, ThingTable, box_of
+from edgetrain.datasets.formats import COCO, format_of_file
 from edgetrain.datasets.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
 from edgetrain.reading.json_files import read_entries, read_member
-from edgetrain.reading.text import open_utf8
 from edgetrain.reading.values import flag_of, number_of, whole_of
 
 EXPECTED: Final = "expected a COCO file with images, annotations and categories"
-#: Words near the beginning of a program's own format -> how that program exports a COCO file.
-OWN_FORMATS: Final = {
-    '"_via_': "this is a project of VIA: export its annotations in COCO format",
-    '"shape_attributes"': "these are annotations in VIA's own format: export them in COCO format",
-    '"shapes"': "this is a labelme file for one image: convert all of them to one COCO file with labelme2coco",
-    '"completed_by"': "this is Label Studio's own format: export the annotations in COCO format",
-}
-LOOKED_AT: Final = 65_536
 #: The fields of an entry that are kept.
 OF_CATEGORIES: Final = frozenset({"id", "name", "supercategory"})
 OF_IMAGES: Final = frozenset({"id", "file_name", "original_name", "coco_url", "width", "height", "camera"})
@@ -187,10 +179,10 @@ class _Reader:
                 raise self._wrong(f"entry {place} of {part} has no id: expected a number")
             yield key, entry
         if place < 0:
-            with open_utf8(self._file) as opened:
-                beginning = opened.read(LOOKED_AT).decode(errors="replace")
-            own = next((what for mark, what in OWN_FORMATS.items() if mark in beginning), EXPECTED)
-            raise self._wrong(f"the file has no {part}: {own}")
+            known = format_of_file(self._file)
+            raise self._wrong(
+                f"the file has no {part}: {EXPECTED if known is None or known is COCO else known.sentence}"
+            )
 
     def _wrong(self, what: str) -> DataFileInvalid:
         return DataFileInvalid(f"{self._file}: {what}")

@@ -2,7 +2,7 @@
 
 import re
 import unicodedata
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 import numpy as np
@@ -32,8 +32,8 @@ def client_ids(names: Iterable[str]) -> Mapping[str, str]:
     return ids
 
 
-def spread(pictures: int, clients: int) -> list[str]:
+def spread(pictures: int, clients: Sequence[str]) -> list[str]:
     """Assign a client to each picture: evenly, and always in the same way."""
     places = np.empty(pictures, np.int64)
-    places[np.random.default_rng(SPREAD_SEED).permutation(pictures)] = np.arange(pictures) % clients
-    return [f"client-{place:03d}" for place in places.tolist()]
+    places[np.random.default_rng(SPREAD_SEED).permutation(pictures)] = np.arange(pictures) % len(clients)
+    return [clients[place] for place in places.tolist()]

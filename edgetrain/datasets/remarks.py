@@ -14,6 +14,10 @@ class Remarks:
         self._counts = Counter[str]()
         self._names: dict[str, list[str]] = {}
 
+    def state(self, sentence: str) -> None:
+        """Add a sentence that has no number and no names."""
+        self._names.setdefault(sentence, [])
+
     def add(self, remark: str, name: str, count: int = 1) -> None:
         """Count an occurrence in `name`."""
         self._counts[remark] += count
@@ -23,7 +27,10 @@ class Remarks:
 
     def sentences(self) -> list[str]:
         """Return the remarks in the order in which they first occurred."""
-        return [f"{remark}: {self._counts[remark]:,} ({_listed(names)})" for remark, names in self._names.items()]
+        return [
+            f"{remark}: {self._counts[remark]:,} ({_listed(names)})" if names else remark
+            for remark, names in self._names.items()
+        ]
 
 
 def _listed(names: list[str]) -> str:

@@ -1,11 +1,16 @@
 """List the relevant files of a folder."""
 
-from collections.abc import Collection
+import os
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
+from edgetrain.errors import DataFileInvalid
+
 #: Prefixes of files that a system or an open program creates next to the user's own.
 HIDDEN: Final = (".", "~$")
+#: Folders in which macOS and Synology's servers keep metadata and thumbnails under the names of the user's files.
+METADATA: Final = frozenset({"__MACOSX", "@eaDir"})
 
 
 def files_in(folder: Path, endings: Collection[str]) -> list[Path]:
@@ -25,3 +30,24 @@ def folders_in(folder: Path) -> list[Path]:
     if not folder.is_dir():
         return []
     return sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(HIDDEN))
+
+
+def files_below(folder: Path, above: frozenset[Path] = frozenset()) -> Iterator[Path]:
+    """Yield the visible files in a folder, then those in its subfolders, each sorted by name. Links are followed, but not in a circle.
+
+    Raises:
+        DataFileInvalid: a folder cannot be listed.
+    """
+    real = folder.resolve()
+    if any(outer.is_relative_to(real) for outer in above):
+        return
+    try:
+        with os.scandir(folder) as entries:
+            shown = [entry for entry in entries if not entry.name.startswith(HIDDEN) and entry.name not in METADATA]
+        files = sorted(entry.name for entry in shown if entry.is_file())
+        folders = sorted(entry.name for entry in shown if entry.is_dir())
+    except OSError as error:
+        raise DataFileInvalid(f"{folder} cannot be read: {error.strerror or error}") from error
+    yield from (folder / name for name in files)
+    for name in folders:
+        yield from files_below(folder / name, above | {real})

@@ -408,7 +408,7 @@ def test_clients_are_called_after_folders_of_any_name(tmp_path):
 
 
 def test_too_many_pictures_of_a_client_are_refused_before_any_is_read(tmp_path, monkeypatch):
-    monkeypatch.setattr("edgetrain.datasets.coco.read_header", partial(pytest.fail, "a picture is read"))
+    monkeypatch.setattr("edgetrain.datasets.annotated_folder.read_header", partial(pytest.fail, "a picture is read"))
     with pytest.raises(
         DataFileInvalid, match="client door has 2 images: expected at most 1; split them with --clients 4 or more"
     ):

@@ -1,0 +1,109 @@
+"""Recognise formats of annotations by the beginning of their files, so that a refusal can name the format and the remedy."""
+
+import re
+from collections import Counter
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from edgetrain.errors import DataFileInvalid
+from edgetrain.reading.folders import files_below
+from edgetrain.reading.text import encoding_of
+
+#: Bytes that are read of a file, and files with the same extension that are read in each folder.
+LOOKED_AT: Final = 65_536
+FILES: Final = 5
+CONVERT: Final = "convert them to COCO, Pascal VOC or YOLO format"
+EXPORT: Final = "export the annotations in COCO format"
+
+
+@dataclass(frozen=True)
+class Format:
+    """A format: the extensions of its files, a pattern in their beginning, and the sentence that names it with the remedy."""
+
+    endings: tuple[str, ...]
+    pattern: str
+    sentence: str
+
+
+JSON, XML, CSV, TEXT = (".json",), (".xml",), (".csv",), (".txt",)
+COCO: Final = Format(
+    JSON,
+    r'\A\s*\{.*"(?:images|annotations|categories)"\s*:\s*\[',
+    "these are annotations in COCO format: use --coco with their folder",
+)
+VOC: Final = Format(XML, r"<annotation[\s>]", "these are annotations in Pascal VOC format: use --voc with their folder")
+YOLO: Final = Format(
+    (*TEXT, ".yaml", ".yml", ".data"),
+    r"\A\s*\d+(?:[ \t]+[01]?[.,]\d+){4}|(?:\A|\n)names\s*[:=]",
+    "these are annotations in YOLO format: use --yolo with their folder",
+)
+#: The first format that matches is a file's.
+FORMATS: Final = (
+    Format(JSON, '"_via_', "this is a project of VIA: export its annotations in COCO format"),
+    Format(JSON, '"shape_attributes"', "these are annotations in VIA's own format: export them in COCO format"),
+    Format(
+        JSON,
+        r'"shapes"\s*:',
+        "this is a labelme file for one image: convert all of them to one COCO file with labelme2coco",
+    ),
+    Format(JSON, '"completed_by"|"rectanglelabels"', f"this is Label Studio's own format: {EXPORT}"),
+    Format(JSON, r'\A\s*\[.*"coordinates"\s*:', f"these are annotations in CreateML format: {CONVERT}"),
+    Format(JSON, '"classTitle"', f"this is Supervisely's own format: {EXPORT}"),
+    Format(JSON, '"box2d"', f"these are annotations in the format of BDD100K: {CONVERT}"),
+    Format((".manifest", ".jsonl"), '"source-ref"', f"these are annotations of SageMaker Ground Truth: {CONVERT}"),
+    COCO,
+    Format(XML, r"<annotations[\s>]", f"this is CVAT's own XML format: {EXPORT}"),
+    Format(XML, r"<imagesize>|<pt>", f"these are annotations in LabelMe's XML format: {CONVERT}"),
+    VOC,
+    Format((".tfrecord", ".tfrecords", ".record"), "", f"these are examples in TFRecord format: {CONVERT}"),
+    Format(CSV, r"\A[^\n]*ImageID[^\n]*XMin", f"these are annotations in the CSV format of Open Images: {CONVERT}"),
+    Format(CSV, r"(?i)\A[^\n]*x_?min[^\n]*y_?max", f"these are annotations in TensorFlow's CSV format: {CONVERT}"),
+    Format(TEXT, r"\A\s*[A-Za-z]\S*(?: -?[\d.]+){14}", f"these are annotations in KITTI format: {CONVERT}"),
+    Format(TEXT, r"(?i)\A\S+\.(?:jpe?g|png)(?: \d+(?:,\d+){4})+", f"these are annotations of Keras YOLO: {CONVERT}"),
+    YOLO,
+)
+ARCHIVE: Final = Format((".zip", ".tar", ".gz", ".tgz", ".7z", ".rar"), "", "this is an archive: unpack it first")
+
+
+def format_of_file(file: Path) -> Format | None:
+    """Return the format of a file; None if it is unknown.
+
+    Raises:
+        DataFileInvalid: the file cannot be read.
+    """
+    possible = [known for known in (*FORMATS, ARCHIVE) if file.suffix.lower() in known.endings]
+    if not possible:
+        return None
+    try:
+        with file.open("rb") as opened:
+            beginning = opened.read(LOOKED_AT)
+    except OSError as error:
+        raise DataFileInvalid(f"{file} cannot be read: {error.strerror or error}") from error
+    encoding, mark = encoding_of(beginning)
+    text = beginning[mark:].decode(encoding, "replace")
+    return next((known for known in possible if re.search(known.pattern, text, re.DOTALL)), None)
+
+
+def formats_in(path: Path) -> dict[Format, Path]:
+    """Return the formats of a file or below a folder, each with its first file."""
+    found: dict[Format, Path] = {}
+    seen = Counter[tuple[Path, str]]()
+    for file in files_below(path) if path.is_dir() else [path]:
+        seen[file.parent, file.suffix] += 1
+        known = format_of_file(file) if seen[file.parent, file.suffix] <= FILES else None
+        if known is not None:
+            found.setdefault(known, file)
+    return found
+
+
+def other_format(path: Path, expected: Format | None = None) -> str | None:
+    """Return a sentence about a file or folder that has another format than the expected one."""
+    others = {known: file for known, file in formats_in(path).items() if known is not expected}
+    known = next((known for known in (COCO, VOC, YOLO, *FORMATS, ARCHIVE) if known in others), None)
+    return None if known is None else f"{others[known]}: {known.sentence}"
+
+
+def refusal(path: Path, expected: Format, lack: str) -> DataFileInvalid:
+    """Return the error for a file or folder without the expected format. It names the actual format, or else what is lacking."""
+    return DataFileInvalid(other_format(path, expected) or f"{path} {lack}")
