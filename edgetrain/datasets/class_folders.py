@@ -10,6 +10,7 @@ from typing import Any, ClassVar, Final
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.datasets.formats import other_format
 from edgetrain.datasets.hold_out import HoldOut
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.sources import MOST_EXAMPLES, ClientPart, ClientSource, checked_examples
@@ -33,9 +34,8 @@ class ClassFolders(ClientSource):
     def __init__(self, task: Task, folder: Path, hold_out: HoldOut) -> None:
         shape = task.x.shape
         if task.kind != "classification" or len(shape) != RANK or shape[2] not in (GREY, COLOURED):
-            raise UsageError(
-                f"task {task.name} is not an image classifier: expected --coco with an annotation file as well"
-            )
+            boxes = other_format(folder) or "for images with boxes, use --coco, --voc or --yolo"
+            raise UsageError(f"task {task.name} is not an image classifier, as --images expects: {boxes}")
         self._task = task
         self._pictures = pictures_in(folder)
         self._hold_out = replace(hold_out, clients=len(self._pictures))
@@ -80,7 +80,7 @@ def pictures_in(folder: Path) -> Mapping[str, list[tuple[str, Path]]]:
     """Return the pictures of each client with their classes.
 
     Raises:
-        DataFileInvalid: there are none, or a client has too many.
+        DataFileInvalid: there are none, they are a detector's data, or a client has too many.
     """
     names = client_ids(client.name for client in folders_in(folder))
     by_client: dict[str, list[tuple[str, Path]]] = defaultdict(list)
@@ -90,7 +90,10 @@ def pictures_in(folder: Path) -> Mapping[str, list[tuple[str, Path]]]:
     wrong = next((client for client, pictures in by_client.items() if len(pictures) > MOST_EXAMPLES), None)
     if wrong is not None:
         raise DataFileInvalid(f"{folder}: client {wrong} has too many images: expected at most {MOST_EXAMPLES:,}")
-    if not any(by_client.values()):
+    labels = {label for pictures in by_client.values() for label, _ in pictures}
+    if len(labels) <= 1 and (boxes := other_format(folder)):  # train/images/ looks like a client with one class
+        raise DataFileInvalid(boxes)
+    if not labels:
         raise DataFileInvalid(
             f"{folder}: no images in {LAYOUT}: expected one folder per client, with one subfolder per class"
         )

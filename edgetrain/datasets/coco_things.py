@@ -2,7 +2,7 @@
 
 import math
 from array import array
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 import numpy as np
@@ -96,6 +96,11 @@ def box_of(annotation: Mapping[str, Any]) -> BoxNumbers | None:
     points = list(_numbers(annotation.get("segmentation")))
     if len(points) < 6 or len(points) % 2:
         return None
+    return around_points(points)
+
+
+def around_points(points: Sequence[float]) -> BoxNumbers:
+    """Return the box (x, y, width, height) around the points x1, y1, x2, y2, ..."""
     x, y = min(points[::2]), min(points[1::2])
     return x, y, max(points[::2]) - x, max(points[1::2]) - y
 

@@ -29,7 +29,7 @@ class Format:
 JSON, XML, CSV, TEXT = (".json",), (".xml",), (".csv",), (".txt",)
 COCO: Final = Format(
     JSON,
-    r'\A\s*\{.*"(?:images|annotations|categories)"\s*:\s*\[',
+    r'\A\s*\{.*"(?:(?:images|categories)"\s*:\s*\[|image_id")',
     "these are annotations in COCO format: use --coco with their folder",
 )
 VOC: Final = Format(XML, r"<annotation[\s>]", "these are annotations in Pascal VOC format: use --voc with their folder")
@@ -40,6 +40,7 @@ YOLO: Final = Format(
 )
 #: The first format that matches is a file's.
 FORMATS: Final = (
+    COCO,
     Format(JSON, '"_via_', "this is a project of VIA: export its annotations in COCO format"),
     Format(JSON, '"shape_attributes"', "these are annotations in VIA's own format: export them in COCO format"),
     Format(
@@ -52,9 +53,8 @@ FORMATS: Final = (
     Format(JSON, '"classTitle"', f"this is Supervisely's own format: {EXPORT}"),
     Format(JSON, '"box2d"', f"these are annotations in the format of BDD100K: {CONVERT}"),
     Format((".manifest", ".jsonl"), '"source-ref"', f"these are annotations of SageMaker Ground Truth: {CONVERT}"),
-    COCO,
     Format(XML, r"<annotations[\s>]", f"this is CVAT's own XML format: {EXPORT}"),
-    Format(XML, r"<imagesize>|<pt>", f"these are annotations in LabelMe's XML format: {CONVERT}"),
+    Format(XML, r"<imagesize>|<pt/?>", f"these are annotations in LabelMe's XML format: {CONVERT}"),
     VOC,
     Format((".tfrecord", ".tfrecords", ".record"), "", f"these are examples in TFRecord format: {CONVERT}"),
     Format(CSV, r"\A[^\n]*ImageID[^\n]*XMin", f"these are annotations in the CSV format of Open Images: {CONVERT}"),

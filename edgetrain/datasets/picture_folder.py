@@ -1,5 +1,6 @@
 """Find pictures below a folder by the paths in a file of annotations, whichever program wrote them."""
 
+import os
 import posixpath
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -55,6 +56,11 @@ class PictureFolder:
             size = self._look(path) if path else None
         return None if size is None or not path else (path, size)
 
+    def path(self, path: str) -> Path | None:
+        """Return the file or folder with this path, as `find` finds it."""
+        found = self.find(path)
+        return None if found is None else self._folder / found[0]
+
     def folder_of(self, path: str) -> str:
         """Return the first folder of a path that not all pictures share; an empty string if there is none."""
         first, *more = path[len(self._below) :].lstrip("/").split("/")
@@ -92,3 +98,28 @@ class PictureFolder:
             compared = plain(entry.name)
             names[compared] = "" if compared in names else entry.name
         return names
+
+
+class Places:
+    """Folders in which a path may begin that was written for another machine or another working directory."""
+
+    def __init__(self, folders: Iterable[Path]) -> None:
+        self._finders = {folder: PictureFolder(folder, "") for folder in folders}
+
+    def find(self, name: str) -> Path | None:
+        """Return the existing file or folder for a path; None if there is none.
+
+        The path is tried below the folders (without leading `..`, which Roboflow writes by mistake), then as it is, then without more and
+        more of its first parts.
+        """
+        path = path_of(name)
+        parts = path.split("/") if path else []
+        for first in range(max(len(parts), 1)):
+            for finder in self._finders.values() if parts else ():
+                if (found := finder.path("/".join(parts[first:]))) is not None:
+                    return found
+            for folder in () if first else self._finders:
+                written = os.path.normpath(folder / name.replace("\\", "/"))
+                if os.path.exists(written):  # noqa: PTH110 (Path.exists raises for a name that is too long)
+                    return Path(written)
+        return None

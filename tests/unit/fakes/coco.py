@@ -8,7 +8,7 @@ from typing import Any
 
 from PIL import Image
 
-from edgetrain.datasets.coco import CocoFolder
+from edgetrain.datasets.pictures import PictureCollection
 
 Document = dict[str, Any]
 SIZES = {"door/a.jpg": (400, 200), "door/b.jpg": (400, 200), "gate/c.jpg": (300, 300), "gate/d.jpg": (300, 300)}
@@ -57,7 +57,7 @@ def write(folder: Path, change: Callable[[Document], object] = lambda document: 
     return folder / "instances.json", folder
 
 
-def things(collection: CocoFolder) -> dict[str, list[tuple[str, list[float], bool]]]:
+def things(collection: PictureCollection) -> dict[str, list[tuple[str, list[float], bool]]]:
     """Return the objects in a collection's pictures."""
     return {
         Path(picture.where.split(" (")[0]).name: [

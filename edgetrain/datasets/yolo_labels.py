@@ -1,0 +1,69 @@
+"""Read the label file of one picture in YOLO's format: on each line a class, and a box or a polygon in fractions of the picture."""
+
+import re
+import reprlib
+from pathlib import Path
+from typing import Final
+
+from edgetrain.datasets.coco_things import BoxNumbers, around_points
+from edgetrain.datasets.formats import YOLO, format_of_file
+from edgetrain.datasets.label_files import Labelled, TextFiles, coordinate
+from edgetrain.datasets.yolo_config import YoloConfig
+from edgetrain.errors import DataFileInvalid
+from edgetrain.reading.headers import listed
+
+BOX: Final = 4
+POLYGON: Final = 6
+#: A box may reach over the edge, but a larger number is not a fraction.
+LARGEST: Final = 2
+EXPECTED: Final = "expected a class and the box's centre x, centre y, width and height, or the points of a polygon"
+#: Spaces and semicolons separate numbers, also with a comma next to them.
+SEPARATOR: Final = re.compile(r",?[\s;]+,?\s*")
+
+
+def read_labels(file: Path, config: YoloConfig, texts: TextFiles) -> list[Labelled]:
+    """Return the objects in a file; a polygon or a rotated box becomes the box around it.
+
+    Raises:
+        DataFileInvalid: a line is not an object of a named class.
+    """
+    objects: list[Labelled] = []
+    for number, line in enumerate(texts.text(file).splitlines(), 1):
+        content = line.partition("#")[0].strip().strip(",;")
+        if content:
+            try:
+                objects.append(_object(content, config))
+            except DataFileInvalid as error:
+                known = format_of_file(file)
+                reason = error if known is None or known is YOLO else known.sentence
+                raise DataFileInvalid(f"{file}, line {number}: {reason}") from error
+    return objects
+
+
+def _object(line: str, config: YoloConfig) -> Labelled:
+    words = SEPARATOR.split(line)
+    numbers = [_number(word) for word in (line.split(",") if len(words) == 1 else words)]
+    name = config.names.get(int(numbers[0])) if numbers[0].is_integer() else None
+    if name is None:
+        known = listed([f"{number} ({name})" for number, name in config.names.items()])
+        raise DataFileInvalid(f"class {numbers[0]:g} is not in {config.file.name}: expected one of {known}")
+    return name, _box(numbers[1 : 1 + BOX] if config.keypoints else numbers[1:]), False
+
+
+def _number(word: str) -> float:
+    number = coordinate(word)
+    if number is None:
+        raise DataFileInvalid(f"{reprlib.repr(word)} is not a number: {EXPECTED}")
+    return number
+
+
+def _box(numbers: list[float]) -> BoxNumbers:
+    if len(numbers) != BOX and (len(numbers) < POLYGON or len(numbers) % 2):
+        hint = " (a fifth number is the confidence of a prediction)" if len(numbers) == BOX + 1 else ""
+        raise DataFileInvalid(f"the class is followed by {len(numbers)} numbers{hint}: {EXPECTED}")
+    if abs(largest := max(numbers, key=abs)) > LARGEST:
+        raise DataFileInvalid(f"{largest:g} is not a fraction of the image: expected numbers from 0 to 1, not pixels")
+    if len(numbers) == BOX:
+        x, y, width, height = numbers
+        return x - width / 2, y - height / 2, width, height
+    return around_points(numbers)
