@@ -273,6 +273,10 @@ class DataFileInvalid(UsageError):
     """A file of the user's data does not have the expected format. The message names file, client, sample and what was expected."""
 
 
+class DatasetUnavailable(UsageError):
+    """A public data set cannot be downloaded, or is not in the user's folder. The message says which files to put where."""
+
+
 class Interrupted(EdgetrainError):
     """The command was interrupted by Ctrl-C. The message says what continues without it."""
 
