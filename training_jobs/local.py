@@ -14,14 +14,14 @@ from typing import IO, Final
 
 from edgetrain import keys
 from edgetrain.contracts import TrainedModel
+from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import TrainingJobFailed
-from edgetrain.federated import weights
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.building import chosen_model
-from edgetrain.tasks.calls import load_examples
 from edgetrain.tasks.registry import file_of, get_task
-from training_jobs.folders import BASE_VARIABLE, TEST, TRAIN, JobFolders
+from training_jobs.folders import BASE_VARIABLE, JobFolders
 from training_jobs.hyperparameters import as_strings
+from training_jobs.local_channels import write_channels
 
 COMMAND: Final = (sys.executable, "-m", "training_jobs.train")
 #: How many characters of a crashed job's standard error are included in our error.
@@ -41,45 +41,47 @@ def train_locally(
     task: str,
     folder: Path,
     *,
+    source: ClientSource | None = None,
     model: str | None = None,
     epochs: int | None = None,
+    learning_rate: float | None = None,
+    mirror: bool | None = None,
     seed: int | None = None,
     progress: Callable[[str], None],
 ) -> CentralResult:
-    """Train a task's model on all its data, in a separate process; `progress` gets each line that it prints.
+    """Train a task's model on all data, in a separate process; `progress` gets each line that it prints.
 
-    `task` is its name, or the path of its file. `folder` becomes the job's base folder; the output of an earlier job in it is removed
-    first.
+    `task` is its name, or the path of its file. The data are those of `source`, whose notes go to `progress` too, or else the task's own.
+    `folder` becomes the job's base folder; the input and output of an earlier job in it are removed first.
 
     Raises:
         TaskNotFound, TaskInvalid, UsageError: the task, or its model, is unknown, or its file is wrong.
+        DataFileInvalid: the source's files do not have the expected layout.
         TrainingJobFailed: the job failed; the sentence is its own reason.
     """
     chosen = get_task(task)
     folders = JobFolders(folder.resolve())
     file = file_of(task)
     named = task if file is None else str(file.resolve())
-    settings = {"task": named, "model": chosen_model(chosen, model), "epochs": epochs, "seed": seed}
-    _lay_out(folders, chosen, as_strings(settings))
+    settings = {"epochs": epochs, "learning_rate": learning_rate, "mirror": mirror, "seed": seed}
+    _lay_out(folders, chosen, source, as_strings({"task": named, "model": chosen_model(chosen, model), **settings}))
+    for note in () if source is None else source.notes:
+        progress(note)
     started = time.monotonic()
     _run(folders, progress)
     trained = TrainedModel.model_validate_json((folders.model / keys.MANIFEST_FILE).read_bytes())
     return CentralResult(trained.metrics, folders.model, time.monotonic() - started)
 
 
-def _lay_out(folders: JobFolders, task: Task, hyperparameters: dict[str, str]) -> None:
+def _lay_out(folders: JobFolders, task: Task, source: ClientSource | None, hyperparameters: dict[str, str]) -> None:
     """Write the job's input."""
     shutil.rmtree(folders.model, ignore_errors=True)
     shutil.rmtree(folders.checkpoints, ignore_errors=True)
     folders.failure.unlink(missing_ok=True)
-    data = load_examples(task)
-    for name, x, y in ((TRAIN, data.x, data.y), (TEST, data.test_x, data.test_y)):
-        shutil.rmtree(folders.channel(name), ignore_errors=True)
-        folders.channel(name).mkdir(parents=True)
-        (folders.channel(name) / f"{task.name}.safetensors").write_bytes(weights.encode({"x": x, "y": y}))
+    names = write_channels(folders, task, source)
     channel = {"TrainingInputMode": "File", "S3DistributionType": "FullyReplicated", "RecordWrapperType": "None"}
     folders.channels.parent.mkdir(parents=True, exist_ok=True)
-    folders.channels.write_text(json.dumps({TRAIN: channel, TEST: channel}, indent=2))
+    folders.channels.write_text(json.dumps(dict.fromkeys(names, channel), indent=2))
     folders.hyperparameters.write_text(json.dumps(hyperparameters, indent=2))
 
 

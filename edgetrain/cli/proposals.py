@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
+from edgetrain.cli.data_options import DataOptions
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
@@ -14,14 +15,7 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def task_for(
-    name: str,
-    tables: Path | None,
-    pictures: Path | None,
-    label_column: str | None,
-    learned: "Learned | None",
-    encoding: str | None,
-) -> Iterator["Task"]:
+def task_for(name: str, options: DataOptions) -> Iterator["Task"]:
     """Yield the task of this name. If it does not exist, generate it from tables or from folders of images.
 
     The file of a generated task is removed if the block raises, because the data may have been wrong.
@@ -30,22 +24,24 @@ def task_for(
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
         DataFileInvalid: the data cannot be read.
     """
+    from edgetrain.cli.data_sources import existing_folder
     from edgetrain.tasks.beginning import write_new
     from edgetrain.tasks.registry import get_task, new_file
 
-    folder = tables or pictures
+    kind = options.source()
+    folder = options.images if kind == "images" else options.csv
+    learned: Learned | None = None if options.learn is None else options.learn.value
     file = None if folder is None else new_file(name)
     if folder is None or file is None:
         if learned is not None:
             raise UsageError(f"--learn is only for new tasks: task {name} exists already")
         yield get_task(name)
         return
-    if not folder.is_dir():
-        raise UsageError(f"{'--images' if tables is None else '--csv'} {folder}: expected a folder")
-    if tables is None:
+    existing_folder(f"--{kind}", folder)
+    if kind == "images":
         source, reasons = _from_pictures(folder)
     else:
-        source, reasons = _from_tables(folder, label_column, learned, encoding)
+        source, reasons = _from_tables(folder, options.label_column, learned, options.encoding)
     write_new(file, source)
     try:
         console.note(f"Task {name} does not exist yet. Generated {file} from the data in {folder}:")

@@ -15,6 +15,8 @@ SOURCES: Final = {
     "npz": "--npz DIR",
     "csv": "--csv DIR",
     "coco": "--coco FILE --images DIR",
+    "voc": "--voc DIR",
+    "yolo": "--yolo DIR",
     "pictures": "--images DIR",
 }
 
@@ -70,6 +72,10 @@ def import_command(task: str, source: Mapping[str, Any]) -> str:
     options = SOURCES.get(source.get("kind", ""), "")
     if "split" in source:
         options = " ".join(f"--{name} {source[name]}" for name in ("clients", "alpha", "seed") if name in source)
+    elif "dataset" in source:
+        options = f"--dataset {source['dataset']}"
+    elif source.get("kind") == "coco" and source.get("own_splits"):
+        options = "--coco DIR"
     elif source.get("kind") == "generated":
         writers = source.get("writers")
         options = f"--generate {source.get('scenes', 'N')}" if writers is None else f"--generate-writers {writers}"

@@ -1,11 +1,12 @@
 """`edgetrain simulate`: run a federation on this machine, without a cloud."""
 
 from pathlib import Path
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.data_options import DataOptions, with_data_options
 from edgetrain.cli.following import closing_words, line_of
 from edgetrain.cli.options import Json, TaskOption
 from edgetrain.cli.run_options import (
@@ -26,69 +27,18 @@ from edgetrain.cli.run_options import (
 )
 from edgetrain.cli.typed_input import compose, parse_target
 
-DATA = "Data"
+if TYPE_CHECKING:
+    from edgetrain.client.run_documents import RoundDocument
 
 
+@with_data_options
 def simulate(
     *,
     task: TaskOption,
     model: Annotated[str | None, typer.Option(help="The task's model to train.", show_default="the first")] = None,
     rounds: Rounds = None,
     clients_per_round: ClientsPerRound = None,
-    clients: Annotated[
-        int | None,
-        typer.Option(
-            min=1, help="Number of clients to split the task's own data over.", show_default="20", rich_help_panel=DATA
-        ),
-    ] = None,
-    alpha: Annotated[
-        float | None,
-        typer.Option(
-            help="Dirichlet alpha of the split: small values give each client few labels, large values make clients alike.",
-            show_default="0.3",
-            rich_help_panel=DATA,
-        ),
-    ] = None,
-    leaf: Annotated[
-        Path | None,
-        typer.Option(metavar="DIR", help="Folder in LEAF's layout.", show_default=False, rich_help_panel=DATA),
-    ] = None,
-    npz: Annotated[
-        Path | None,
-        typer.Option(
-            metavar="DIR", help="Folder with one .npz file per client.", show_default=False, rich_help_panel=DATA
-        ),
-    ] = None,
-    csv: Annotated[
-        Path | None,
-        typer.Option(
-            "--csv",
-            "--tables",
-            metavar="DIR",
-            help="Folder with one table per client.",
-            show_default=False,
-            rich_help_panel=DATA,
-        ),
-    ] = None,
-    images: Annotated[
-        Path | None,
-        typer.Option(
-            metavar="DIR",
-            help="Folder with images in DIR/CLIENT/CLASS/.",
-            show_default=False,
-            rich_help_panel=DATA,
-        ),
-    ] = None,
-    generate_writers: Annotated[
-        int | None,
-        typer.Option(
-            min=1,
-            metavar="N",
-            help="For femnist and shakespeare: generate data of N writers, or of N roles in plays.",
-            show_default=False,
-            rich_help_panel=DATA,
-        ),
-    ] = None,
+    options: DataOptions,
     strategy: Strategy = None,
     target: TargetMetric = None,
     epochs: Epochs = None,
@@ -112,46 +62,53 @@ def simulate(
     as_json: Json = False,
 ) -> None:
     """Simulate a federated run on this machine, without a cloud. Gives the same model as a deployed run."""
-    from edgetrain.cli.data_options import DataOptions
+    from edgetrain.cli.proposals import task_for
     from edgetrain.client.strategies import find_own_strategy
+    from edgetrain.datasets.sources import ClientSource
     from edgetrain.simulation.simulate import simulate as play
-    from edgetrain.tasks.registry import get_task
 
-    chosen, own = get_task(task), find_own_strategy(strategy)
-    run_input: dict[str, Any] = compose(
-        input_file,
-        {
-            "task": chosen.name,
-            "rounds": rounds,
-            "clients_per_round": clients_per_round,
-            "strategy.name": None if own else strategy,
-            "target": parse_target(target, task),
-            "client.epochs": epochs,
-            "client.batch_size": batch_size,
-            "client.learning_rate": learning_rate,
-            "norm_statistics": norm_statistics,
-            "secure_aggregation": secure_aggregation or None,
-            **private_fields(epsilon, noise_multiplier, update_norm),
-            "seed": seed,
-        },
-    )
-    data = DataOptions(
-        clients=clients, alpha=alpha, leaf=leaf, npz=npz, csv=csv, images=images, generate_writers=generate_writers
-    ).data(chosen, seed)
-    if own is not None:
-        run_input["strategy"] = {**run_input.get("strategy", {}), "name": strategy}
-    total = run_input.get("rounds")
-    del run_input["task"], run_input["seed"]
-    played = play(
-        chosen,
-        model=model,
-        data=data,
-        seed=seed,
-        folder=out,
-        say=console.note,
-        on_round=None if as_json else lambda round_: console.result(line_of(round_, total)),
-        **run_input,
-    )
+    own = find_own_strategy(strategy)
+    with task_for(task, options) as chosen:
+        run_input: dict[str, Any] = compose(
+            input_file,
+            {
+                "task": chosen.name,
+                "rounds": rounds,
+                "clients_per_round": clients_per_round,
+                "strategy.name": None if own else strategy,
+                "target": parse_target(target, task),
+                "client.epochs": epochs,
+                "client.batch_size": batch_size,
+                "client.learning_rate": learning_rate,
+                "norm_statistics": norm_statistics,
+                "secure_aggregation": secure_aggregation or None,
+                **private_fields(epsilon, noise_multiplier, update_norm),
+                "seed": seed,
+            },
+        )
+        data = options.data(chosen, seed)
+        if own is not None:
+            run_input["strategy"] = {**run_input.get("strategy", {}), "name": strategy}
+        total = run_input.get("rounds")
+        del run_input["task"], run_input["seed"]
+
+        def show(round_: "RoundDocument") -> None:
+            if round_.round == 1 and isinstance(data, ClientSource):  # its notes are complete after the import
+                for note in data.notes:
+                    console.note(note)
+            if not as_json:
+                console.result(line_of(round_, total))
+
+        played = play(
+            chosen,
+            model=model,
+            data=data,
+            seed=seed,
+            folder=out,
+            say=console.note,
+            on_round=show,
+            **run_input,
+        )
     if out is not None:
         (out / "report.html").write_text(played.report)
         console.note(f"Report: {out / 'report.html'}")

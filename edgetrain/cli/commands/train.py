@@ -1,5 +1,6 @@
 """`edgetrain train`: central training on SageMaker or on this machine."""
 
+import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -8,6 +9,7 @@ import typer
 from edgetrain.application.places import make_importable, project_dir
 from edgetrain.cli import console, scores
 from edgetrain.cli.cloud import check_task, connection, pause_between_looks
+from edgetrain.cli.data_options import DataOptions, flag, with_data_options
 from edgetrain.cli.numbers import share
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
 from edgetrain.cli.own_tasks import check_central
@@ -20,9 +22,13 @@ WHERE, HOW = "Training job", "Training settings"
 TRAINERS_OWN = "the trainer's default"
 
 
+@with_data_options
 def train(
     *,
     task: TaskOption,
+    model: Annotated[
+        str | None, typer.Option(help="The task's model to train.", show_default="the first", rich_help_panel=HOW)
+    ] = None,
     epochs: Annotated[
         int | None,
         typer.Option(min=1, help="Passes over the data.", show_default=TRAINERS_OWN, rich_help_panel=HOW),
@@ -36,6 +42,16 @@ def train(
             "--mirror", help="Also train on horizontally flipped images; not for text or digits.", rich_help_panel=HOW
         ),
     ] = False,
+    seed: Annotated[
+        int | None,
+        typer.Option(
+            min=0,
+            max=2**31 - 1,
+            help="Seed for the training; with --local also for the test set and generated data.",
+            show_default=False,
+            rich_help_panel=HOW,
+        ),
+    ] = None,
     base_version: Annotated[
         int | None,
         typer.Option(min=1, help="Start from the weights of this version.", show_default=False, rich_help_panel=HOW),
@@ -68,10 +84,11 @@ def train(
         bool,
         typer.Option(
             "--local",
-            help="Train on this machine with the data that comes with the task, without a cloud.",
+            help="Train on this machine, without a cloud: on the data that the options below name, or that comes with the task.",
             rich_help_panel=WHERE,
         ),
     ] = False,
+    options: DataOptions,
     out: Annotated[
         Path | None,
         typer.Option(help="--local: output folder (default: build/train/TASK).", show_default=False),
@@ -84,12 +101,17 @@ def train(
     """Train a task centrally, on all clients' data in one place.
 
     The state machine CentralTraining runs a training job, compares the model with the live version, publishes it, and promotes it if it
-    scores well enough. Ctrl-C stops following; the training continues.
+    scores well enough. Ctrl-C stops following; the training continues. The options for data are those of `data import`, and require
+    --local: without it, the training uses the imported data.
     """
-    training_input = {
+    settings = {
+        "model": model,
         "epochs": epochs,
         "learning_rate": learning_rate,
         "mirror": mirror or None,
+        "seed": seed,
+    }
+    in_the_cloud = {
         "base_version": base_version,
         "margin": margin,
         "instance_type": instance_type,
@@ -97,14 +119,19 @@ def train(
         "max_seconds": max_seconds,
     }
     if local:
-        conflicting = [name for name, value in training_input.items() if value is not None and name != "epochs"]
+        conflicting = [name for name, value in in_the_cloud.items() if value is not None]
         if conflicting:
-            raise UsageError(f"--{conflicting[0].replace('_', '-')} cannot be combined with --local")
-        _train_here(task, epochs, out, as_json=as_json)
+            raise UsageError(f"{flag(conflicting[0])} cannot be combined with --local")
+        _train_here(task, options, settings, out, as_json=as_json)
         return
+    if given := " and ".join(map(flag, options.given())):
+        raise UsageError(
+            f"{given} can only be used with --local: add --local to train on this machine, or import the data first with "
+            f"`edgetrain data import --task {shlex.quote(task)}` and the same options, and then train without them"
+        )
     if out is not None:
         raise UsageError("--out requires --local: use `edgetrain models download` for models trained on SageMaker")
-    play({"task": task, **training_input}, cloud, data_dir, detach=detach, as_json=as_json)
+    play({"task": task, **settings, **in_the_cloud}, cloud, data_dir, detach=detach, as_json=as_json)
 
 
 def play(
@@ -149,16 +176,22 @@ def _tell(document: "TrainingDocument") -> None:
     console.note(f"`edgetrain report {document.training_id}` writes a report with curves, scores by class and images.")
 
 
-def _train_here(task: str, epochs: int | None, out: Path | None, *, as_json: bool) -> None:
+def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
+    from edgetrain.cli.proposals import task_for
     from edgetrain.client.documents import TrainDocument
-    from edgetrain.tasks.registry import get_task
+    from edgetrain.datasets.sources import ClientSource
 
-    name = get_task(task).name  # `task` may be a file
     make_importable()
     from training_jobs.local import train_locally
 
-    folder = out or project_dir() / "build" / "train" / name
-    result = train_locally(task, folder, epochs=epochs, progress=console.note)
+    with task_for(task, options) as chosen:
+        name = chosen.name  # `task` may be a file
+        data = options.data(chosen, settings["seed"] or 0) if options.given() else None
+        source = data if isinstance(data, ClientSource) else None
+        if data is not source:
+            console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")
+        folder = out or project_dir() / "build" / "train" / name
+        result = train_locally(task, folder, source=source, progress=console.note, **settings)
     document = TrainDocument(task=name, metrics=result.metrics, seconds=result.seconds, folder=str(result.folder))
     if as_json:
         console.emit(document)

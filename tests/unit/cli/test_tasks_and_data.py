@@ -392,11 +392,15 @@ def test_a_bad_sample_is_the_users_mistake(edgetrain_, federation, tmp_path):
 
 @pytest.fixture
 def trainer(monkeypatch, tmp_path):
-    def train_locally(task, folder, *, epochs=None, progress):
+    calls = []
+
+    def train_locally(task, folder, *, epochs=None, progress, **settings):
+        calls.append(settings)
         progress(f"{task} for {epochs} epochs")
         return SimpleNamespace(metrics={"accuracy": 0.97, "loss": 0.1}, folder=folder, seconds=3.0)
 
     monkeypatch.setitem(sys.modules, "training_jobs.local", SimpleNamespace(train_locally=train_locally))
+    return calls
 
 
 def test_train_locally(edgetrain_, trainer, tmp_path):
@@ -405,6 +409,50 @@ def test_train_locally(edgetrain_, trainer, tmp_path):
     assert (document.metrics["accuracy"], document.folder) == (0.97, str(tmp_path))
     assert "digits for 2 epochs" in outcome.stderr
     assert "accuracy 0.9700" in edgetrain_("train", "--task", "digits", "--local", "--out", str(tmp_path)).stdout
+
+
+def test_train_locally_passes_on_data_and_settings(edgetrain_, trainer, tmp_path):
+    settings = ("--model", "centrenet", "--learning-rate", "0.01", "--mirror", "--seed", "3")
+    assert edgetrain_("train", "--task", "detection", "--local", "--generate", "20", *settings).code == 0
+    (call,) = trainer
+    assert call.pop("source").description()["seed"] == 3
+    assert call == {"model": "centrenet", "learning_rate": 0.01, "mirror": True, "seed": 3}
+    assert "have no effect" in edgetrain_("train", "--task", "digits", "--local", "--clients", "3").stderr
+    refused = edgetrain_("train", "--task", "digits", "--local", "--spot")
+    assert refused.sentence == "--spot cannot be combined with --local"
+
+
+def test_train_in_a_cloud_gets_the_model_and_refuses_data_options(edgetrain_, monkeypatch):
+    inputs = []
+    monkeypatch.setattr("edgetrain.cli.commands.train.play", lambda given, *_, **__: inputs.append(given))
+    edgetrain_("train", "--task", "digits", "--model", "mlp")
+    refused = edgetrain_("train", "--task", "detection", "--voc", "cells", "--test-share", "0.2")
+    assert [given["model"] for given in inputs] == ["mlp"]
+    assert refused.sentence.startswith("--test-share and --voc can only be used with --local: add --local")
+    assert "`edgetrain data import --task detection`" in refused.sentence
+
+
+@pytest.mark.parametrize("command", [("data", "import"), ("simulate",), ("train", "--local")])
+def test_three_commands_take_the_same_data_options(edgetrain_, trainer, command, tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    outcome = edgetrain_(*command, "--task", "detection", "--yolo", "~/gone", "--encoding", "cp850", "--clients", "2")
+    assert outcome.sentence.startswith(f"--yolo {tmp_path}/gone does not exist")
+    outcome = edgetrain_(*command, "--task", "detection", "--dataset", "bccd", "--label-column", "kind")
+    assert outcome.sentence == "--label-column cannot be combined with --dataset"
+
+
+def test_simulate_prints_the_imports_notes_once(edgetrain_, tmp_path, monkeypatch):
+    def simulate(_task, *, data, on_round, **_):
+        list(data)
+        for number in (1, 2):
+            on_round(SimpleNamespace(round=number))
+        return SimpleNamespace(run={"rounds": 2})
+
+    monkeypatch.setitem(sys.modules, "edgetrain.simulation.simulate", SimpleNamespace(simulate=simulate))
+    np.savez(tmp_path / "door.npz", x=np.zeros((10, 64)), y=np.arange(10))
+    (tmp_path / "notes.pdf").touch()
+    outcome = edgetrain_("simulate", "--task", "digits", "--npz", str(tmp_path), "--json")
+    assert (outcome.document, outcome.stderr.count("notes.pdf")) == ({"rounds": 2}, 1)
 
 
 def test_train_needs_a_cloud_or_the_option_local(edgetrain_):

@@ -66,6 +66,9 @@ def test_the_message_contains_the_command() -> None:
         ({"kind": "generated", "writers": 9}, " --generate-writers 9"),
         ({"kind": "generated", "scenes": 99}, " --generate 99"),
         ({"kind": "coco"}, " --coco FILE --images DIR"),
+        ({"kind": "coco", "own_splits": True}, " --coco DIR"),
+        ({"kind": "yolo", "own_splits": True}, " --yolo DIR"),
+        ({"kind": "voc", "dataset": "bccd"}, " --dataset bccd"),
         ({"kind": "somebody's own"}, ""),
         ({}, ""),
     ],
@@ -76,4 +79,4 @@ def test_data_are_imported_again_as_they_were(source: dict[str, Any], options: s
 
 def test_every_source_is_named_by_its_option() -> None:
     named = {options.split()[0].removeprefix("--") for options in SOURCES.values()}
-    assert named | {"generate", "generate_writers"} == BELONGING.keys()
+    assert named | {"dataset", "generate", "generate_writers"} == BELONGING.keys()

@@ -1,0 +1,133 @@
+"""Opens the source of data that the data options name."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from edgetrain.cli import console
+from edgetrain.datasets.hold_out import HoldOut
+from edgetrain.datasets.sources import ClientSource
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.tasks.base import Task
+
+if TYPE_CHECKING:
+    from edgetrain.cli.data_options import DataOptions
+    from edgetrain.datasets.annotated_folder import AnnotatedFolder
+
+TEST_SHARE: Final = 0.1
+#: Smallest test set over all clients, as far as a fifth of their examples is enough for it.
+TESTED: Final = 100
+
+
+def source_of(options: "DataOptions", task: Task, seed: int) -> ClientSource:
+    """Return the source that the options name. See `DataOptions.data` for the errors."""
+    from edgetrain.datasets.client_files import CsvSource, NpzSource
+
+    share = options.test_share
+    hold_out = HoldOut(TEST_SHARE, seed, TESTED) if share is None else HoldOut(share, seed)
+    if options.npz is not None:
+        return NpzSource(task, existing_folder("--npz", options.npz), hold_out)
+    if options.csv is not None:
+        return CsvSource(task, existing_folder("--csv", options.csv), hold_out, options.label_column, options.encoding)
+    if options.leaf is not None:
+        from edgetrain.datasets.leaf import LeafSource
+
+        return LeafSource(task, existing_folder("--leaf", options.leaf))
+    if options.generate_writers is not None:
+        return _writers(task, options.generate_writers, seed, replace(hold_out, together=0))
+    if options.images is not None and options.coco is None:
+        from edgetrain.datasets.class_folders import ClassFolders
+
+        return ClassFolders(task, existing_folder("--images", options.images), hold_out)
+    return _pictures(options, task, seed, hold_out)
+
+
+def existing_folder(option: str, folder: Path) -> Path:
+    """Return the value of an option.
+
+    Raises:
+        UsageError: it is not a folder.
+    """
+    if not folder.is_dir():
+        raise UsageError(f"{option} {folder}: expected a folder")
+    return folder
+
+
+def _writers(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSource:
+    if task.characters:
+        from edgetrain.datasets.generated_roles import GeneratedRoles
+
+        return GeneratedRoles(task, count, seed, hold_out)
+    from edgetrain.datasets.generated import GeneratedWriters
+
+    return GeneratedWriters(task, count, seed, hold_out)
+
+
+def _pictures(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut) -> ClientSource:
+    from edgetrain.datasets.pictures import PictureSource
+    from edgetrain.datasets.scenes import GeneratedScenes
+
+    if options.generate is not None:
+        return PictureSource(task, GeneratedScenes(options.generate, seed), replace(hold_out, together=0))
+    if task.kind != "detection":  # before anything is downloaded or read
+        raise UsageError(f"task {task.name} is not a detector: for images with boxes, use --task detection")
+    collection = _annotated(options, () if task.takes_labels() else task.labels)
+    if collection.has_test and options.test_share is not None:
+        raise UsageError("--test-share cannot be used with data whose own splits define the test set: leave it out")
+    return PictureSource(task, collection, hold_out)
+
+
+def _annotated(options: "DataOptions", classes: Sequence[str]) -> "AnnotatedFolder":
+    from edgetrain.datasets.coco import CocoFolder
+    from edgetrain.datasets.formats import COCO, other_format
+    from edgetrain.datasets.voc import VocFolder
+    from edgetrain.datasets.yolo import YoloFolder
+
+    if options.voc is not None:
+        return VocFolder(_existing("--voc", options.voc, "a folder"), options.clients, classes, options.encoding)
+    if options.yolo is not None:
+        path = _existing("--yolo", options.yolo, "a folder, data.yaml or obj.data")
+        return YoloFolder(path, options.clients, classes, options.encoding)
+    if options.coco is None:
+        return _public(options.dataset or "", options.clients, classes)
+    path = _existing("--coco", options.coco, "an annotation file, such as instances_train2017.json, or a folder")
+    if (
+        path.is_file()
+        and (options.images is None or path.suffix.lower() != ".json")
+        and (other := other_format(path, COCO))
+    ):
+        raise DataFileInvalid(other)
+    if path.is_file() and options.images is None:
+        raise UsageError("--coco FILE also requires --images with the folder of the images; --coco DIR finds both")
+    images = None if options.images is None else existing_folder("--images", options.images)
+    return CocoFolder(path, images, options.clients, classes)
+
+
+def _public(name: str, clients: int | None, classes: Sequence[str]) -> "AnnotatedFolder":
+    """Open a public data set: the pinned files, or the user's own copy in any of the three formats."""
+    from edgetrain.datasets.coco import CocoFolder
+    from edgetrain.datasets.download import downloaded
+    from edgetrain.datasets.formats import COCO, VOC, YOLO, Format, formats_in
+    from edgetrain.datasets.public import public_dataset, users_copy
+    from edgetrain.datasets.voc import VocFolder
+    from edgetrain.datasets.yolo import YoloFolder
+
+    dataset = public_dataset(name)
+    console.note(f"{dataset.credit} ({dataset.repository}). Licence: {dataset.licence}.")
+    copy = users_copy(dataset)
+    if copy is None or dataset.is_in(copy):
+        collection = VocFolder(copy or downloaded(dataset, console.counting), clients, classes)
+        collection.dataset = dataset.name
+        return collection
+    console.note(f"Using your own copy in {copy}, which differs from the pinned files of commit {dataset.commit[:7]}.")
+    readers: dict[Format, Callable[..., AnnotatedFolder]] = {VOC: VocFolder, COCO: CocoFolder, YOLO: YoloFolder}
+    formats = formats_in(copy)
+    reader = next((reader for known, reader in readers.items() if known in formats), VocFolder)
+    return reader(copy, clients=clients, classes=classes)
+
+
+def _existing(option: str, path: Path, expected: str) -> Path:
+    if not path.exists():
+        raise UsageError(f"{option} {path} does not exist: expected {expected}")
+    return path

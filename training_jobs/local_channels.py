@@ -1,0 +1,87 @@
+"""Write the channels of a job on this machine, as `training_jobs.channels` reads them."""
+
+import json
+import shutil
+from pathlib import Path
+from typing import Final
+
+from edgetrain.datasets.sources import ClientPart, ClientSource
+from edgetrain.detection.pictures import PNG, media_type
+from edgetrain.errors import DataFileInvalid
+from edgetrain.federated import weights
+from edgetrain.stores.packed_lists import PackedList, list_pieces
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import load_examples
+from training_jobs.channels import PICTURES
+from training_jobs.folders import TEST, TRAIN, JobFolders
+
+#: The channels with examples that a job may have.
+CHANNELS: Final = (TRAIN, "validation", TEST)
+
+
+def write_channels(folders: JobFolders, task: Task, source: ClientSource | None) -> list[str]:
+    """Replace the channels by the examples of `source`, or by the task's own. Return the names of the channels.
+
+    Raises:
+        UsageError: the task has no data of its own.
+        DataFileInvalid: a file does not have the expected layout, or there are no training or no test examples.
+    """
+    parts = _own_parts(task) if source is None else source
+    for name in CHANNELS:
+        shutil.rmtree(folders.channel(name), ignore_errors=True)
+    channels: dict[str, _Channel] = {}
+    for part in parts:
+        name = _channel_of(part)
+        if name not in channels:
+            channels[name] = _Channel(folders.channel(name))
+        channels[name].add(part)
+    for name, what in ((TRAIN, "training"), (TEST, "test")):
+        if name not in channels:
+            raise DataFileInvalid(f"task {task.name}: the data have no {what} examples: expected at least one")
+    for channel in channels.values():
+        channel.finish(() if source is None else source.labels)
+    return [name for name in CHANNELS if name in channels]
+
+
+def _channel_of(part: ClientPart) -> str:
+    return TEST if part.held_out else TRAIN
+
+
+def _own_parts(task: Task) -> list[ClientPart]:
+    data = load_examples(task)
+    return [ClientPart(task.name, False, data.x, data.y), ClientPart(task.name, True, data.test_x, data.test_y)]
+
+
+class _Channel:
+    """The folder of a channel: a safetensors file for each part, or the parts' pictures with one COCO file."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._images, self._annotations, self._pictures = PackedList(), PackedList(), 0
+        folder.mkdir(parents=True)
+
+    def add(self, part: ClientPart) -> None:
+        if not part.pictures:
+            (self._folder / f"{part.client}.safetensors").write_bytes(weights.encode({"x": part.x[:], "y": part.y}))
+            return
+        (self._folder / PICTURES).mkdir(exist_ok=True)
+        for picture in part.pictures:
+            body = picture.read()
+            self._pictures += 1
+            name = f"{self._pictures}.{'png' if media_type(body) == PNG else 'jpg'}"
+            (self._folder / PICTURES / name).write_bytes(body)
+            self._images.add({**picture.entry, "file_name": name, "original_name": picture.entry["file_name"]})
+            for thing in picture.objects:
+                self._annotations.add(thing)
+
+    def finish(self, labels: tuple[str, ...]) -> None:
+        if not self._pictures:
+            return
+        categories = [{"id": number, "name": label} for number, label in enumerate(labels, 1)]
+        with (self._folder / "instances.json").open("wb") as file:
+            file.write(b'{"categories":' + json.dumps(categories).encode())
+            for name, entries in ((b"images", self._images), (b"annotations", self._annotations)):
+                entries.close()
+                file.write(b',"' + name + b'":')
+                file.writelines(list_pieces([entries]))
+            file.write(b"}")
