@@ -78,7 +78,7 @@ class TextFiles:
 
     def entries(self, file: Path) -> list[str]:
         """Return the lines of a list without quotes, comments and empty lines."""
-        lines = (line.strip().strip('"') for line in self.text(file).splitlines())
+        lines = (line.strip().strip('"').strip() for line in self.text(file).splitlines())
         return [line for line in lines if line and not line.startswith("#")]
 
 

@@ -2,15 +2,18 @@
 
 import os
 import posixpath
+import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
-from urllib.parse import unquote, urlsplit
+from urllib.parse import unquote
 
 from edgetrain.reading.classes import plain
 
 #: The part of Label Studio's URLs for local files that precedes the path.
 LOCAL_FILES: Final = "/data/local-files/?d="
+#: What precedes and follows the path in a URL.
+AROUND_PATH: Final = re.compile(r"^.*?://[^/?#]*|[?#].*")
 #: Number of pictures that are searched in other folders.
 TRIED: Final = 100
 
@@ -21,7 +24,7 @@ def path_of(name: str) -> str:
     if LOCAL_FILES in path:
         path = unquote(path.partition(LOCAL_FILES)[2])
     elif "://" in path:
-        path = unquote(urlsplit(path).path)
+        path = unquote(AROUND_PATH.sub("", path))
     elif path[1:2] == ":":
         path = path[2:]
     return posixpath.normpath(f"/{path}").lstrip("/")

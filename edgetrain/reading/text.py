@@ -44,11 +44,13 @@ def decode(body: bytes, where: str, encoding: str | None = None) -> str:
     if encoding is not None and not mark:
         detected = encoding
     try:
-        return body[mark:].decode(detected)
-    except LookupError as error:
+        b"a".decode(detected, "replace")  # Python also has codecs that are not for files, such as idna
+    except (LookupError, ValueError) as error:
         raise DataFileInvalid(
             f"{where}: the encoding {detected!r} is unknown: expected one such as utf-8 or windows-1252"
         ) from error
+    try:
+        return body[mark:].decode(detected)
     except UnicodeDecodeError as error:
         line = body[mark:][: error.start].decode(detected, "replace").count("\n") + 1
         raise DataFileInvalid(

@@ -28,6 +28,7 @@ SAME = {
     "a part": voc(thing(more=f"<part><name>head</name><bndbox>{CORNERS.replace('300', '120')}</bndbox></part>")),
     "not difficult": voc(thing(more="<difficult>Unspecified</difficult>")),
     "a stale name": voc(filename="C:\\old\\IMG_7.JPG"),
+    "a broken URL": voc(filename="http://[a/b.jpg"),
     "a document type": f'<!DOCTYPE annotation SYSTEM "missing.dtd">{voc()}',
 }
 
@@ -108,7 +109,7 @@ NOTED = {
     "a bitmap": (voc(), {"b.xml": voc(), "b.bmp": b"BM"}, [DOG], "cannot be read: 1 (b.bmp: the bytes are neither"),
     "other XML": (voc(), {"pom.xml": "<project/>"}, [DOG], "not in Pascal VOC format: 1 (pom.xml)"),
     "not listed": (voc(), {"b.xml": voc(), "b.jpg": None, "train.txt": "a"}, [DOG], "none of the splits: 1 (b.jpg)"),
-    "only listed": (voc(), {"train.txt": "a\nz"}, [DOG], "lists without an XML file: 1 (z)"),
+    "only listed": (voc(), {"train.txt": 'a\n" "\nz'}, [DOG], "lists without an XML file: 1 (z)"),
 }
 
 
@@ -136,6 +137,7 @@ REFUSED = {
     "another file": ('<!DOCTYPE a [<!ENTITY x SYSTEM "a.jpg">]>' + voc(thing("&x;")), "a.xml uses the entity 'x'"),
     "an entity from elsewhere": ('<!DOCTYPE a SYSTEM "a.dtd">' + voc(thing("d&x;g")), "a.xml uses the entity 'x'"),
     "an early end": ("\n" + voc()[:-8], r"a.xml, line 6: the XML is invalid \(unclosed token\)"),
+    "no encoding of files": (b'<?xml version="1.0" encoding="idna"?>\xe4', "the encoding 'idna' is unknown"),
     "nothing": ("", "a.xml, line 1: the XML is invalid"),
     "a word": (voc(thing(), thing(corners=CORNERS.replace("300", "true"))), "object 2: xmax is 'true': expected a num"),
     "a missing corner": (voc(thing(corners="<xmin>1</xmin>")), "object 1: ymin is ''"),
