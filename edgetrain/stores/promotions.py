@@ -61,6 +61,10 @@ class Begun:
         """Return the version that was served before; None: the first model, without a pointer."""
         return None if self.before is None else ServedPointer.model_validate_json(self.before).version
 
+    def has_version(self, config: str) -> bool:
+        """Return whether a configuration is that of a promotion of the same version, this one or another."""
+        return config.rpartition("-")[0] == self.config.rpartition("-")[0]
+
 
 @dataclass(frozen=True)
 class EndpointState:
@@ -100,7 +104,7 @@ class Promotions:
         """Point to the manifest's version, and give the endpoint a new configuration.
 
         `before` is the pointer's content when the promotion began. `by` identifies the promotion: after an interruption, a call with the
-        same value continues it.
+        same value continues it. If the endpoint is already changing to this version, the promotion ends together with that change.
 
         Raises:
             ModelNotFound: the version is not a detector.
@@ -118,7 +122,7 @@ class Promotions:
         begun = Begun(manifest.task, manifest.version, endpoint, config, before)
         with translated(f"endpoint {endpoint}"):
             endpoint_now = self.sagemaker.describe_endpoint(EndpointName=endpoint)
-            if self._uses_or_will_use(endpoint_now, config):
+            if self._uses_or_will_use(endpoint_now, config) or self._is_changing_to(endpoint_now, begun):
                 return begun
             if endpoint_now["EndpointStatus"] != "InService":
                 raise PromotionFailed(f"endpoint {endpoint} is {endpoint_now['EndpointStatus']}: expected InService")
@@ -141,18 +145,19 @@ class Promotions:
         status = description["EndpointStatus"]
         if status in CHANGING:
             return EndpointState(is_changing=True)
-        if status == "InService" and description["EndpointConfigName"] == begun.config:
+        config = description["EndpointConfigName"]
+        by_another = begun.has_version(config) and "FailureReason" not in description
+        if status == "InService" and (config == begun.config or by_another):
             return EndpointState(is_changing=False)
         return EndpointState(is_changing=False, failure=description.get("FailureReason", f"it is {status}"))
 
     def keep(self, begun: Begun) -> None:
         """Finish a successful promotion: delete the configurations of earlier promotions, but not those that CloudFormation manages."""
-        prefix = _prefix(begun.endpoint)
         with translated(f"configurations of {begun.endpoint}"):
-            pages = self.sagemaker.get_paginator("list_endpoint_configs").paginate(NameContains=prefix)
-            names = [config["EndpointConfigName"] for page in pages for config in page["EndpointConfigs"]]
+            names = self._promoted_configs(begun.endpoint)
+            current = self.sagemaker.describe_endpoint(EndpointName=begun.endpoint)["EndpointConfigName"]
         for name in names:
-            if name != begun.config and name.startswith(prefix) and OURS.fullmatch(name.removeprefix(prefix)):
+            if name != current:
                 self._delete_config(name)
 
     def undo(self, begun: Begun) -> None:
@@ -238,11 +243,28 @@ class Promotions:
         """Return whether an endpoint, as described by SageMaker, has the configuration or is changing to it.
 
         During a change SageMaker returns the previous configuration. Only this promotion creates `config`, and then changes the endpoint at
-        once; if another promotion changes it at the same time, `state_of` finally reports that the endpoint did not take `config`.
+        once; if a promotion of another version changes it at the same time, `state_of` finally reports that as a failure.
         """
         if endpoint["EndpointConfigName"] == config:
             return True
         return endpoint["EndpointStatus"] in CHANGING and self._has_config(config)
+
+    def _is_changing_to(self, endpoint: Any, begun: Begun) -> bool:
+        """Return whether another promotion of the same version, concurrent or interrupted, is changing the endpoint."""
+        if endpoint["EndpointStatus"] not in CHANGING:
+            return False
+        pointer = self._read(begun.task)
+        if pointer is None or pointer.version != begun.version:
+            return False
+        names = self._promoted_configs(begun.endpoint)
+        return any(begun.has_version(name) for name in names if name != endpoint["EndpointConfigName"])
+
+    def _promoted_configs(self, endpoint: str) -> list[str]:
+        """Return the names of the configurations that promotions created for an endpoint."""
+        prefix = _prefix(endpoint)
+        pages = self.sagemaker.get_paginator("list_endpoint_configs").paginate(NameContains=prefix)
+        names = (config["EndpointConfigName"] for page in pages for config in page["EndpointConfigs"])
+        return [name for name in names if name.startswith(prefix) and OURS.fullmatch(name.removeprefix(prefix))]
 
     def _has_config(self, name: str) -> bool:
         try:

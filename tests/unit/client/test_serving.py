@@ -217,3 +217,41 @@ def test_one_that_takes_for_ever_keeps_its_pointer(deployment, monkeypatch):
 
 def test_the_output_of_a_task():
     assert endpoints_of({"ObjectsEndpoint": "e", "WebUrl": "u"}) == {"objects": "e"}
+
+
+def test_a_promotion_that_was_interrupted_is_joined(deployment):
+    manifest = deployment.publish(2)
+    first = deployment.promotions.begin(ENDPOINT, manifest, deployment.models, before=None, by="killed")
+    assert deployment.promote(manifest).version == 2
+    assert (deployment.pointer.version, deployment.sagemaker.current) == (2, first.config)
+    assert set(deployment.sagemaker.configs) == {"of-cloudformation", first.config}
+
+
+def test_two_promotions_of_one_version_at_once_both_succeed(deployment, monkeypatch):
+    """The one that SageMaker refuses must neither remove the pointer nor delete the other's configuration."""
+    manifest, update, others = deployment.publish(2), deployment.sagemaker.update_endpoint, []
+
+    def another_is_faster(**asked):
+        monkeypatch.undo()
+        others.append(deployment.promotions.begin(ENDPOINT, manifest, deployment.models, before=None, by="other"))
+        update(**asked)
+
+    monkeypatch.setattr(deployment.sagemaker, "update_endpoint", another_is_faster)
+    assert deployment.promote(manifest) == Promoted(2, None)
+    assert deployment.pointer.version == 2
+    assert set(deployment.sagemaker.configs) == {"of-cloudformation", others[0].config}
+
+
+def test_a_promotion_of_another_version_is_not_joined(deployment):
+    deployment.promotions.begin(ENDPOINT, deployment.publish(2), deployment.models, before=None, by="other")
+    with pytest.raises(PromotionFailed, match="is Updating"):
+        deployment.promote(deployment.publish(3))
+    assert deployment.pointer.version == 2
+
+
+def test_a_failed_promotion_of_the_live_version_is_reported(deployment):
+    manifest = deployment.publish(2)
+    deployment.promote(manifest)
+    deployment.sagemaker.reason = "no capacity"
+    with pytest.raises(PromotionFailed, match="no capacity"):
+        deployment.promote(manifest)
