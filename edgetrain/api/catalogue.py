@@ -84,6 +84,14 @@ class Catalogue:
         Raises:
             RequestRefused: the version has neither detector.json nor task.json.
         """
+        return tuple(self.description(task, version).labels)
+
+    def description(self, task: str, version: int) -> DetectorSpec | TaskSpec:
+        """Return a version's detector.json, or else its task.json.
+
+        Raises:
+            RequestRefused: the version has neither.
+        """
         what = f"the labels of {task}, version {version}"
         kinds: dict[str, type[DetectorSpec | TaskSpec]] = {keys.DETECTOR_FILE: DetectorSpec, keys.SPEC_FILE: TaskSpec}
         for name, kind in kinds.items():
@@ -91,7 +99,7 @@ class Catalogue:
                 body = self._stored(keys.model_file(task, version, name))
             except ObjectNotFound:
                 continue
-            return tuple(_record(kind, body, what).labels)
+            return _record(kind, body, what)
         raise RequestRefused(f"task {task}, version {version}, has no labels", code="file_not_found")
 
 

@@ -2,22 +2,28 @@
 
 from collections.abc import Mapping
 
-from edgetrain.api.catalogue import Catalogue
+from edgetrain.api.catalogue import Catalogue, checked_task, checked_version
 from edgetrain.api.http import REVALIDATE, Request, Response, parameters
 from edgetrain.api.messages import Labels
+from edgetrain.contracts import DetectorSpec
 
 
 def get_labels(catalogue: Catalogue, first_versions: Mapping[str, int | None], request: Request) -> Response:
     """Return the labels of the version that the endpoint serves; no labels and no version while it waits for its first one.
 
-    `first_versions`: see `Catalogue.labelled`.
+    The parameter `version` chooses another version. `first_versions`: see `Catalogue.labelled`.
 
     Raises:
-        RequestRefused: there is no such task, or its version has no labels.
+        RequestRefused: there is no such task, or the version does not exist or has no labels.
     """
-    parameters(request)
-    task = request.path["task"]
-    version = catalogue.labelled(task, first_versions)
-    labels = () if version is None else catalogue.labels(task, version)
-    reply = Labels(task=task, version=version, labels=labels)
+    query = parameters(request, "version")
+    task = checked_task(request.path["task"])
+    version = checked_version(query["version"]) if "version" in query else catalogue.labelled(task, first_versions)
+    spec = None if version is None else catalogue.description(task, version)
+    reply = Labels(
+        task=task,
+        version=version,
+        labels=() if spec is None else spec.labels,
+        min_score=spec.min_score if isinstance(spec, DetectorSpec) else None,
+    )
     return Response(200, reply, {"Cache-Control": REVALIDATE})

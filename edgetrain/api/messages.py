@@ -38,9 +38,12 @@ class Labels(Contract):
     task: Identifier
     version: int | None = Field(
         ge=1,
-        description="The live version, which the labels belong to; null if there is none yet, and no labels.",
+        description="The version that the labels belong to, by default the live one; null if there is none yet, and no labels.",
     )
     labels: tuple[str, ...]
+    min_score: Share | None = Field(
+        default=None, description="The version's default for `min_score` of a detection; null if it is not a detector."
+    )
 
 
 class VersionFile(Contract):

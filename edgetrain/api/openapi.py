@@ -55,6 +55,7 @@ SIGN_IN_URL: Final = "https://DOMAIN.auth.REGION.amazoncognito.com"
 #: Relative to this document, so it works below API Gateway's host, CloudFront's, and the embedded cloud's.
 SERVER: Final = "../api"
 SCOPES: Final = {written(scope): about for scope, about in scopes.SCOPES.items()}
+VERSION: Final = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}
 DETECTION_CODES: Final = (
     *("body_invalid", "file_missing", "file_invalid", "name_invalid", "picture_empty", "picture_damaged"),
     *("picture_too_large", "picture_dimensions", "picture_type", "unsupported_media_type"),
@@ -219,10 +220,13 @@ def _get_labels() -> Json:
         "operationId": "get_labels",
         "tags": ["models"],
         "summary": "Class names of a task",
-        "parameters": [task()],
+        "parameters": [
+            task(),
+            query("version", VERSION, "The X-Model-Version of a detection (default: the live version)"),
+        ],
         "responses": {
-            "200": answer("The labels of the live version", Labels),
-            **refusals(*READING, "file_not_found"),
+            "200": answer("The labels of the version", Labels),
+            **refusals(*READING, "version_invalid", "file_not_found"),
         },
     }
 
@@ -265,7 +269,6 @@ def _list_model_versions() -> Json:
 
 
 def _download_model() -> Json:
-    version = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}
     return {
         "operationId": "download_model",
         "tags": ["models"],
@@ -273,7 +276,7 @@ def _download_model() -> Json:
         "description": f"The URLs are valid for {limits.DOWNLOAD_SECONDS // 60} minutes. Check the SHA-256 of each downloaded file.",
         "parameters": [
             task(),
-            {"name": "version", "in": "path", "required": True, "schema": version, "example": 1},
+            {"name": "version", "in": "path", "required": True, "schema": VERSION, "example": 1},
             query("file", {"type": "string"}, "Name of one file (default: all files)"),
         ],
         "responses": {

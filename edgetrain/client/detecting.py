@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import quote, urlencode
 
-from pydantic import TypeAdapter, ValidationError
+from pydantic import BaseModel, TypeAdapter, ValidationError
 
 from edgetrain import limits
 from edgetrain.client.model_documents import DetectedDocument, DetectionsDocument
@@ -28,6 +28,13 @@ class Reply:
     status: int
     headers: Mapping[str, str]
     body: bytes
+
+
+class _Labels(BaseModel):
+    """The response of `GET /labels/{task}`."""
+
+    version: int | None = None
+    labels: tuple[str, ...]
 
 
 #: Sends a request (method, URL, headers, body) and returns the response. Raises `ApiUnavailable` if there is none.
@@ -64,11 +71,12 @@ class DetectionApi:
             rows = ROWS.validate_python(json.loads(reply.body)[0]["prediction"])
         except (ValueError, LookupError, TypeError) as error:
             raise self._something_else(reply) from error
-        labels = self._labels(task) if rows else ()
-        version = reply.headers.get("x-model-version", "")
+        header = reply.headers.get("x-model-version", "")
+        version = int(header) if header.isdecimal() else None
+        labels = self._labels(task, version) if rows else ()
         return DetectionsDocument(
             task=task,
-            model_version=int(version) if version.isdecimal() else None,
+            model_version=version,
             picture_id=reply.headers.get("x-picture-id"),
             width=picture.width,
             height=picture.height,
@@ -76,11 +84,22 @@ class DetectionApi:
             out=None,
         )
 
-    def _labels(self, task: str) -> tuple[str, ...]:
-        reply = self._call("GET", f"/labels/{quote(task, safe='')}")
+    def _labels(self, task: str, version: int | None) -> tuple[str, ...]:
+        """Return the labels of the version that detected. During a promotion, that may not be the live one.
+
+        The live version's labels are requested first, because the API of an earlier release refuses the parameter `version`.
+        """
+        path = f"/labels/{quote(task, safe='')}"
+        live = self._read_labels(path)
+        if version is None or live.version in {None, version}:
+            return live.labels
+        return self._read_labels(f"{path}?version={version}").labels
+
+    def _read_labels(self, path: str) -> _Labels:
+        reply = self._call("GET", path)
         try:
-            return TypeAdapter(tuple[str, ...]).validate_python(json.loads(reply.body)["labels"])
-        except (ValueError, LookupError, TypeError) as error:
+            return _Labels.model_validate_json(reply.body)
+        except ValidationError as error:
             raise self._something_else(reply) from error
 
     def _call(self, method: str, path: str, body: bytes | None = None, media_type: str | None = None) -> Reply:

@@ -29,11 +29,19 @@ def labels(api: Api, task: str = "objects") -> Labels:
 def test_labels_belong_to_the_served_version(api: Api) -> None:
     """The labels must match the class numbers of the live version, not those of a newer one that was not promoted."""
     api.versions.publish("objects", 2, {"detector.json": detector("cup", "cat")})
-    assert labels(api) == Labels(task="objects", version=1, labels=("person", "cat", "cup"))
+    assert labels(api) == Labels(task="objects", version=1, labels=("person", "cat", "cup"), min_score=0.3)
     api.versions.promote("objects", 2)
-    assert labels(api) == Labels(task="objects", version=2, labels=("cup", "cat"))
+    assert labels(api) == Labels(task="objects", version=2, labels=("cup", "cat"), min_score=0.3)
     api.versions.promote("objects", 1)
     assert labels(api).version == 1, "what is served may change back: it is asked each time"
+
+
+def test_labels_of_another_version_than_the_served_one(api: Api) -> None:
+    """During a promotion the previous version still answers, and its class numbers mean something else."""
+    api.versions.publish("objects", 2, {"detector.json": detector("cup", "cat")})
+    api.versions.promote("objects", 2)
+    expected = Labels(task="objects", version=1, labels=("person", "cat", "cup"), min_score=0.3)
+    assert labels(api, "objects?version=1") == expected
 
 
 def test_a_detector_that_was_never_promoted_has_no_labels_to_tell(api: Api) -> None:
@@ -44,13 +52,13 @@ def test_a_detector_that_was_never_promoted_has_no_labels_to_tell(api: Api) -> N
         api.versions.publish("detection", version, {"detector.json": detector("0", "1")})
     assert labels(api, "detection") == waiting
     api.versions.promote("detection", 2)
-    assert labels(api, "detection") == Labels(task="detection", version=2, labels=("0", "1"))
+    assert labels(api, "detection") == Labels(task="detection", version=2, labels=("0", "1"), min_score=0.3)
 
 
 def test_a_detector_without_an_endpoint_has_the_labels_of_its_newest_version(api: Api) -> None:
     for version, label in enumerate(("bee", "wasp"), start=1):
         api.versions.publish("insects", version, {"detector.json": detector(label)})
-    assert labels(api, "insects") == Labels(task="insects", version=2, labels=("wasp",))
+    assert labels(api, "insects") == Labels(task="insects", version=2, labels=("wasp",), min_score=0.3)
 
 
 def test_a_trained_task_has_the_labels_of_its_newest_version(api: Api) -> None:

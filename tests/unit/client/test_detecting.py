@@ -56,6 +56,17 @@ def test_a_picture_and_its_labels():
     ]
 
 
+@pytest.mark.parametrize(("live", "label"), [(1, "live dog"), (2, "dog")])
+def test_labels_are_those_of_the_version_that_answered(live, label):
+    api = FakeApi(
+        (200, [{"prediction": ROWS}], {"x-model-version": "1"}),
+        (200, {"version": live, "labels": ["live cat", "live dog"]}),
+        (200, {"version": 1, "labels": ["cat", "dog"]}),
+    )
+    assert api.detect().detections[0].label == label
+    assert api.asked[-1][1].endswith("/labels/objects" if live == 1 else "/labels/objects?version=1")
+
+
 def test_nothing_found_needs_no_labels():
     api = FakeApi((200, [{"prediction": []}]))
     assert api.detect().detections == ()
