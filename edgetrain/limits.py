@@ -85,6 +85,8 @@ MAX_INSTANCES: Final = 16  # pictures that the endpoint takes in one batch
 # The serving container.
 SERVING_SECONDS: Final = 20  # waiting and processing of one request; less than DETECTION_SECONDS
 SERVING_REQUESTS: Final = 32  # in progress at once; further requests are asked to retry
+# A model's size times the number of its interpreters. Each needs about six times the model's size in memory.
+SERVING_MODEL_BYTES: Final = 320 * MIB
 
 # The API. Rates are requests a second over all callers; a burst is the number that may arrive at once.
 API_RATE: Final = 100

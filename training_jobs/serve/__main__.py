@@ -15,12 +15,12 @@ from typing import Any
 
 import numpy as np
 
-from edgetrain import limits
+from edgetrain import keys, limits
 from edgetrain.errors import EdgetrainError, UsageError
 from edgetrain.runtime.detector import Detector
 from edgetrain.stores.base import ObjectStore
 from training_jobs.serve.app import ServingApplication
-from training_jobs.serve.pool import DetectorPool
+from training_jobs.serve.pool import DetectorPool, interpreters_for
 from training_jobs.serve.server import serve_until_stopped
 from training_jobs.serve.settings import Settings, read_settings
 from training_jobs.serve.versions import find_model
@@ -53,12 +53,14 @@ def main(arguments: list[str]) -> int:
 def _run(settings: Settings, scratch: Path) -> None:
     began = time.monotonic()
     model = find_model(settings.task, _store(settings.models_bucket), settings.model_dir, scratch)
-    version, pool = None, None
+    version, pool, workers = None, None, settings.workers
     if model is not None:
         version, folder = model.version, model.folder
+        file = folder / keys.MODEL_FILE  # `Detector` reports it if it is missing
+        workers, threads = interpreters_for(settings.workers, file.stat().st_size if file.is_file() else 0)
         pool = DetectorPool(
-            lambda: _loaded(folder),
-            size=settings.workers,
+            lambda: _loaded(folder, threads),
+            size=workers,
             waiting=limits.SERVING_REQUESTS,
             seconds=settings.seconds,
         )
@@ -66,14 +68,14 @@ def _run(settings: Settings, scratch: Path) -> None:
 
     def ready() -> None:
         loading = round(time.monotonic() - began, 3)
-        log("ready", task=settings.task, version=version, workers=settings.workers, load_seconds=loading)
+        log("ready", task=settings.task, version=version, workers=workers, load_seconds=loading)
 
     serve_until_stopped(application, host=settings.host, port=settings.port, on_ready=ready)
 
 
-def _loaded(folder: Path) -> Detector:
+def _loaded(folder: Path, threads: int) -> Detector:
     """Load a detector and run it once: the first run is slower, and a model that cannot run must not be served."""
-    detector = Detector(folder)
+    detector = Detector(folder, threads)
     detector.detect(np.zeros((detector.spec.input.height, detector.spec.input.width, 3), np.uint8))
     return detector
 

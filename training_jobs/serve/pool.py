@@ -1,5 +1,6 @@
-"""A pool of interpreters, one for each processor, with a queue."""
+"""A pool of interpreters, usually one for each processor, with a queue."""
 
+import math
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -10,6 +11,7 @@ from typing import Protocol
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.pictures import read_picture
 from edgetrain.errors import TransientError
@@ -27,6 +29,13 @@ class Detects(Protocol):
 
 class Busy(TransientError):
     """A request waited, or would have to wait, for too long."""
+
+
+def interpreters_for(processors: int, model_bytes: int) -> tuple[int, int]:
+    """Return the number of interpreters, and the threads of each. A large model gets fewer interpreters, so that they fit into memory."""
+    most = max(limits.SERVING_MODEL_BYTES // max(model_bytes, 1), 1)
+    threads = math.ceil(processors / most)
+    return processors // threads, threads
 
 
 class DetectorPool:

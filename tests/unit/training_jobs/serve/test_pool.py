@@ -1,0 +1,23 @@
+"""The number of interpreters in the pool."""
+
+import pytest
+
+from training_jobs.serve.pool import interpreters_for
+
+SMALL, DETR, HUGE = 10_000_000, 61_000_000, 500_000_000
+
+
+@pytest.mark.parametrize(
+    ("processors", "model_bytes", "expected"),
+    [
+        (1, SMALL, (1, 1)),
+        (32, SMALL, (32, 1)),
+        (2, DETR, (2, 1)),
+        (8, DETR, (4, 2)),
+        (64, DETR, (4, 13)),
+        (4, HUGE, (1, 4)),
+        (4, 0, (4, 1)),
+    ],
+)
+def test_a_large_model_gets_threads_instead_of_more_interpreters(processors, model_bytes, expected):
+    assert interpreters_for(processors, model_bytes) == expected
