@@ -1,11 +1,15 @@
 """The input format of a detector, and the interpretation of its output."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier
+
+#: The key in a manifest's lineage that holds the least memory, in MB, of a device that may run the version. It is not a field of the
+#: manifest, because devices of earlier releases refuse fields that they do not know.
+DEVICE_MEMORY: Final = "device_memory_mb"
 
 
 class DetectorInput(Contract):

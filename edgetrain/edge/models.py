@@ -17,6 +17,7 @@ from edgetrain.detection.pictures import Rgb
 from edgetrain.devices.p256 import PublicKey
 from edgetrain.edge.api import Told
 from edgetrain.edge.disk import Disk
+from edgetrain.edge.memory import usable_memory
 from edgetrain.edge.offers import Offer, checked_offer, checked_order
 from edgetrain.edge.releases import Releases
 from edgetrain.edge.state import State, StateFile, Trial
@@ -87,9 +88,8 @@ class Models:
             "testing": None,
         }
         try:
-            return self._install(
-                assigned.model, followed, checked_offer(assigned.model, order, self._publisher), download
-            )
+            offer = checked_offer(assigned.model, order, self._publisher, usable_memory())
+            return self._install(assigned.model, followed, offer, download)
         except ReleaseRefused as error:
             version = assigned.model.version
             failure = _failure(version, order.body.sequence, str(error))

@@ -10,6 +10,7 @@ from pydantic import ValidationError
 
 from edgetrain import keys, limits
 from edgetrain.contracts import Contract, DeviceModel, FileEntry, Manifest, RolloutOrder, Signed
+from edgetrain.contracts.detectors import DEVICE_MEMORY
 from edgetrain.devices.p256 import PublicKey, is_signed
 from edgetrain.errors import ReleaseRefused
 
@@ -60,8 +61,8 @@ def checked_order(offered: DeviceModel, task: str, publisher: PublicKey, seen: t
     return Order(order, digest)
 
 
-def checked_offer(offered: DeviceModel, order: Order, publisher: PublicKey) -> Offer:
-    """Verify the version that a verified order offers.
+def checked_offer(offered: DeviceModel, order: Order, publisher: PublicKey, memory: int) -> Offer:
+    """Verify the version that a verified order offers to a device with `memory` bytes of memory.
 
     Raises:
         ReleaseRefused: its manifest is not signed, belongs to another version, or describes something that does not run here.
@@ -71,6 +72,7 @@ def checked_offer(offered: DeviceModel, order: Order, publisher: PublicKey) -> O
         raise ReleaseRefused(
             f"the manifest is of {manifest.task} version {manifest.version}: expected {offered.version}"
         )
+    _check_memory(manifest, memory)
     return Offer(manifest, offered.manifest.body.encode(), _files(manifest, offered.files))
 
 
@@ -93,6 +95,15 @@ def wanted_files(manifest: Manifest) -> tuple[FileEntry, ...]:
             f"version {manifest.version} has {size} bytes: expected at most {limits.DEVICE_MODEL_BYTES}"
         )
     return tuple(entries.values())
+
+
+def _check_memory(manifest: Manifest, memory: int) -> None:
+    needed = manifest.lineage.get(DEVICE_MEMORY)
+    if isinstance(needed, int) and needed * limits.MIB > memory:
+        raise ReleaseRefused(
+            f"it is too large for this device: it needs {needed:,} MB of memory, and the device has "
+            f"{memory // limits.MIB:,} MB; send pictures to the API instead (`edgetrain detect`)"
+        )
 
 
 def _files(manifest: Manifest, addresses: dict[str, str]) -> tuple[tuple[FileEntry, str], ...]:
