@@ -62,3 +62,17 @@ def test_the_chosen_detector_is_used(site, see, pictures, second_detector):
     expect(page.detector).to_have_value(second_detector)
     page.choose(pictures["chelsea"])
     assert page.wait_until_found().startswith("Found: other cat")
+
+
+def test_the_slider_follows_the_detector_until_the_user_moves_it(see, pictures):
+    page = see()
+    labels = {"task": "objects", "version": 1, "labels": ["thing"] * 23, "min_score": 0.8}
+    page.page.route("**/labels/objects", lambda route: route.fulfill(json=labels))
+    page.page.reload()
+    page.choose(pictures["chelsea"])
+    page.wait_until_found()
+    slider = page.page.get_by_role("slider", name="Minimum score")
+    expect(slider).to_have_value("80")
+    slider.fill("95")
+    page.status.filter(has_text="Nothing above the minimum score").wait_for()
+    expect(slider).to_have_value("95")

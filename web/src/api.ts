@@ -50,6 +50,8 @@ export interface PendingCorrection extends Size {
 export interface Labels {
   readonly version: string;
   readonly names: readonly string[];
+  /** The score from which this version's detections are reliable, if the service returns it. */
+  readonly minScore?: number;
 }
 
 export interface ModelFile {
@@ -58,6 +60,12 @@ export interface ModelFile {
   /** 64 hexadecimal digits. */
   readonly sha256: string;
   readonly size: number;
+}
+
+/** A published version, with the names and sizes of its files. */
+export interface ModelVersion {
+  readonly version: number;
+  readonly files: readonly Pick<ModelFile, "name" | "size">[];
 }
 
 /** Failure kinds for the status codes of the review routes. */
@@ -154,22 +162,39 @@ export class Api {
     );
   }
 
-  /** Fetch the class names of a task's model. Returns null if the service has no model for the task. */
-  async labels(task: string): Promise<Labels | null> {
-    const { body } = await this.call(`/labels/${encodeURIComponent(task)}`);
+  /** Fetch the class names of a version, by default the live one. Returns null if the service has no model for the task. */
+  async labels(task: string, version: string | null = null): Promise<Labels | null> {
+    const query = version === null ? "" : `?${new URLSearchParams({ version })}`;
+    const { body } = await this.call(`/labels/${encodeURIComponent(task)}${query}`);
     return parseResponse(() => {
       const answer = fields(body, "answer");
       if (answer["version"] === null) {
         return null;
       }
       const names = list(answer["labels"], "labels").map((label) => text(label, "label"));
-      return { version: String(number(answer["version"], "version")), names };
+      const minScore = answer["min_score"] ?? null;
+      return {
+        version: String(number(answer["version"], "version")),
+        names,
+        ...(minScore === null ? {} : { minScore: number(minScore, "min_score") }),
+      };
     });
   }
 
   async latestVersion(task: string): Promise<number> {
     const { body } = await this.call(`/models/${encodeURIComponent(task)}/latest`);
     return parseResponse(() => number(fields(body, "answer")["version"], "version"));
+  }
+
+  /** Yield the versions before `version`, newest first. */
+  async *versionsBefore(task: string, version: number): AsyncGenerator<ModelVersion> {
+    let next: string | null = String(version);
+    while (next !== null) {
+      const { body } = await this.call(`/models/${encodeURIComponent(task)}/versions?next=${next}`);
+      const page = parseResponse(() => parseVersions(body));
+      yield* page.versions;
+      next = page.next;
+    }
   }
 
   /** Fetch a version's list of files, with download URLs that are valid for a few minutes. */
@@ -261,14 +286,23 @@ function numbers(value: unknown, where: string, count: number): number[] {
   return row;
 }
 
+function parseVersions(body: unknown): { readonly versions: readonly ModelVersion[]; readonly next: string | null } {
+  const page = fields(body, "answer");
+  const versions = list(page["versions"], "versions").map((value) => {
+    const row = fields(value, "version");
+    return { version: number(row["version"], "version"), files: list(row["files"], "files").map(parseNameAndSize) };
+  });
+  return { versions, next: page["next"] === null ? null : text(page["next"], "next") };
+}
+
+function parseNameAndSize(value: unknown): Pick<ModelFile, "name" | "size"> {
+  const file = fields(value, "file");
+  return { name: text(file["name"], "file.name"), size: number(file["size"], "file.size") };
+}
+
 function parseFile(value: unknown): ModelFile {
   const file = fields(value, "file");
-  return {
-    name: text(file["name"], "file.name"),
-    url: text(file["url"], "file.url"),
-    sha256: text(file["sha256"], "file.sha256"),
-    size: number(file["size"], "file.size"),
-  };
+  return { ...parseNameAndSize(file), url: text(file["url"], "file.url"), sha256: text(file["sha256"], "file.sha256") };
 }
 
 /** Run a parser. Throws `Failure` if the response does not have the expected form. */

@@ -33,6 +33,7 @@ export type FailureKind =
   | "model-download"
   | "model-altered"
   | "model-unknown"
+  | "model-too-large"
   | "no-wasm"
   | "runtime-failed"
   | "device-failed"
@@ -131,6 +132,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     retry("The downloaded model is not the published one (its SHA-256 differs), so it was deleted. Try again."),
   "model-unknown": () =>
     plain("This page does not understand the published model. Reload the page: it may be older than the model."),
+  "model-too-large": () => plain("This model is too large for browsers. Pictures still go to the service."),
   "no-wasm": () =>
     plain("This browser cannot run models: it lacks WebAssembly with SIMD. Pictures still go to the service."),
   "runtime-failed": () =>

@@ -10,6 +10,8 @@ export const MAX_OBJECTS = 200;
 
 /** Larger files are refused before they are decoded, which would need too much memory on a phone. */
 export const FILE_BYTES = 80_000_000;
+/** A larger model is not downloaded: it would be too slow in a browser, and need too much of a phone's memory. */
+export const MODEL_BYTES = 30_000_000;
 /** Minimum score that is requested from the detectors. The slider only hides detections that were received. */
 export const LOWEST_SCORE = 0.2;
 /** An idle endpoint needs time to start. After this time, the page says so. */

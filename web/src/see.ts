@@ -3,7 +3,7 @@
 import type { Api, Labels, ServiceResult } from "./api";
 import { Camera } from "./camera";
 import { Correcting, type Subject } from "./correction/correcting";
-import { agreement } from "./detection/agreement";
+import { agreement, relabelled } from "./detection/agreement";
 import type { Detection } from "./detection/boxes";
 import type { Detector, Detectors } from "./detectors";
 import { canRun, Device } from "./device/device";
@@ -15,7 +15,7 @@ import { Controls } from "./page/controls";
 import type { Notice } from "./page/notice";
 import { Results } from "./page/results";
 import { Stage } from "./page/stage";
-import { scaledHint } from "./page/words";
+import { deviceWords, scaledHint } from "./page/words";
 import { base64Of, type Picture, pictureOfFile, pictureOfVideo } from "./picture";
 
 const BEFORE = "Take or choose a picture.";
@@ -23,6 +23,8 @@ const BEFORE = "Take or choose a picture.";
 /** The detections of the service or of this device, with the labels and the version of the model. */
 interface Result extends Pick<Subject, "labels" | "version"> {
   readonly detections: readonly Detection[];
+  /** The model's own minimum score, if it is known. */
+  readonly minScore: number | undefined;
 }
 
 export class See {
@@ -220,7 +222,7 @@ export class See {
         this.#labels ?? this.#chosen?.labels ?? this.api.labels(task),
       ]);
       const another = answer.version !== null && answer.version !== known?.version;
-      const labels = another ? await this.api.labels(task) : known;
+      const labels = another ? await this.api.labels(task, answer.version) : known;
       if (current()) {
         this.#labels = labels;
         this.#serviceResult = answer;
@@ -273,7 +275,7 @@ export class See {
         return;
       }
       this.#device = device;
-      this.#results.showDeviceStatus(`Model version ${model.version} runs on this device.`);
+      this.#results.showDeviceStatus(deviceWords(model));
     } catch (error) {
       if (current()) {
         this.#results.onDevice = false;
@@ -318,13 +320,15 @@ export class See {
             detections: this.#deviceResult.detections,
             labels: this.#device.spec.labels,
             version: String(this.#device.version),
+            minScore: this.#device.spec.minScore,
           };
     }
-    const labels = this.#labels ?? { names: [], version: "" };
+    const labels: Labels = this.#labels ?? { names: [], version: "" };
     return {
       detections: this.#serviceResult?.detections ?? [],
       labels: labels.names,
       version: this.#serviceResult?.version ?? labels.version,
+      minScore: labels.minScore,
     };
   }
 
@@ -333,8 +337,14 @@ export class See {
     if (result === null) {
       return;
     }
-    const { detections: chosen, labels } = result;
-    const device = this.#deviceResult?.detections ?? null;
+    const { detections: chosen, labels, minScore } = result;
+    if (minScore !== undefined) {
+      this.#results.suggestMinScore(minScore);
+    }
+    const device =
+      this.#deviceResult === null
+        ? null
+        : relabelled(this.#deviceResult.detections, this.#device?.spec.labels ?? [], this.#labels?.names ?? []);
     const service = this.#serviceResult?.detections ?? null;
     const shown = this.#aboveMinScore(chosen);
     this.#stage.draw(shown, labels);

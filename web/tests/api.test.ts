@@ -75,6 +75,27 @@ test("fetches labels, the latest version and its files", async () => {
   ]);
 });
 
+test("fetches the labels and the minimum score of a given version", async () => {
+  service.answer = () => Response.json({ task: "objects", version: 2, labels: ["person"], min_score: 0.8 });
+  expect(await service.api.labels("objects", "2")).toEqual({ version: "2", names: ["person"], minScore: 0.8 });
+  expect(service.requests[0]?.url).toBe("https://page.example/api/labels/objects?version=2");
+});
+
+test("lists earlier versions page by page", async () => {
+  const files = [{ name: "model.tflite", size: 3 }];
+  const pages = [
+    { versions: [{ version: 8, files }], next: "8" },
+    { versions: [{ version: 1, files }], next: null },
+  ];
+  service.answer = () => Response.json(pages.shift());
+  const listed = [];
+  for await (const version of service.api.versionsBefore("objects", 9)) {
+    listed.push(version);
+  }
+  expect(listed).toEqual([8, 1].map((version) => ({ version, files })));
+  expect(service.requests.map(({ url }) => new URL(url).search)).toEqual(["?next=9", "?next=8"]);
+});
+
 test("labels are null if the task has no model yet", async () => {
   service.answer = () => Response.json({ task: "detection", version: null, labels: [] });
   expect(await service.api.labels("detection")).toBeNull();

@@ -2,10 +2,11 @@
 
 import { createHash } from "node:crypto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Api } from "../src/api";
+import type { Api, ModelVersion } from "../src/api";
 import { canRun } from "../src/device/device";
 import { latestModel, sha256 } from "../src/device/store";
 import { Failure } from "../src/failures";
+import { MODEL_BYTES } from "../src/limits";
 import { cases } from "./golden";
 
 const SPEC = Buffer.from(JSON.stringify(cases<{ spec: object }>("detections")[0]?.spec));
@@ -101,6 +102,32 @@ test("uses the cache the second time, and deletes older versions", async () => {
   expect(Buffer.from((await load()).model)).toEqual(MODEL);
   expect(fetched).toEqual([]);
   expect([...cache.files.keys()].sort()).toEqual([SPEC, MODEL].map((bytes) => `./model-cache/${hash(bytes)}`).sort());
+});
+
+/** An API whose latest version, 9, is too large for browsers. */
+function apiWithLargeModel(earlier: readonly ModelVersion[]): Api {
+  const large = { name: "model.tflite", url: `${AT}large`, sha256: "00", size: MODEL_BYTES + 1 };
+  return {
+    latestVersion: async () => 9,
+    modelFiles: async (task: string, version: number) => (version === 9 ? [large] : api().modelFiles(task, version)),
+    versionsBefore: async function* () {
+      yield* earlier;
+    },
+  } as unknown as Api;
+}
+
+const sized = (version: number, size: number): ModelVersion => ({ version, files: [{ name: "model.tflite", size }] });
+
+test("takes the newest version that is small enough for browsers", async () => {
+  const earlier = [sized(8, MODEL_BYTES + 1), { version: 7, files: [] }, sized(5, MODEL_BYTES), sized(1, 1)];
+  const { version, tooLarge } = await latestModel(apiWithLargeModel(earlier), "objects", () => undefined);
+  expect({ version, tooLarge }).toEqual({ version: 5, tooLarge: { version: 9, bytes: MODEL_BYTES + 1 } });
+  expect(fetched).not.toContain(`${AT}large`);
+});
+
+test("downloads nothing if all versions are too large", async () => {
+  expect(await kindOf(latestModel(apiWithLargeModel([]), "objects", () => undefined))).toBe("model-too-large");
+  expect(fetched).toEqual([]);
 });
 
 test("each detector has its own cache", async () => {

@@ -35,3 +35,15 @@ export function agreement(first: readonly Detection[], second: readonly Detectio
     overlap: same === 0 ? 1 : overlaps.reduce((sum, shared) => sum + shared, 0) / same,
   };
 }
+
+/** Renumber detections from the classes `from` to the classes `to`, by name: two versions can have different classes.
+ * A class that `to` lacks gets the number -1.
+ */
+export function relabelled(
+  detections: readonly Detection[],
+  from: readonly string[],
+  to: readonly string[],
+): Detection[] {
+  const names = to.map((name) => name.toLowerCase());
+  return detections.map((one) => ({ ...one, label: names.indexOf(from[one.label]?.toLowerCase() ?? "") }));
+}

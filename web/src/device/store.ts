@@ -1,8 +1,9 @@
 /** Downloads the published model once, checks its SHA-256, and stores it in the browser's Cache Storage. */
 
-import type { Api, ModelFile } from "../api";
+import type { Api, ModelFile, ModelVersion } from "../api";
 import { type DetectorSpec, parseSpec } from "../detection/spec";
 import { Failure } from "../failures";
+import { MODEL_BYTES } from "../limits";
 
 /** Prefix of the caches' names. Each task has its own cache, so that switching between detectors needs no new download. */
 const CACHES = "edgetrain-models-";
@@ -13,15 +14,25 @@ export interface StoredModel {
   readonly version: number;
   readonly model: ArrayBuffer;
   readonly spec: DetectorSpec;
+  /** The latest version, if it is too large for browsers and this is an earlier one. */
+  readonly tooLarge: { readonly version: number; readonly bytes: number } | null;
 }
 
 /** Called with the downloaded fraction, from 0 to 1. */
 export type Progress = (share: number) => void;
 
-/** Return the latest version of a task's model, from the cache if possible. Throws `Failure`. */
+/** Return the latest version of a task's model that is small enough for browsers, from the cache if possible. Throws
+ * `Failure`.
+ */
 export async function latestModel(api: Api, task: string, progress: Progress): Promise<StoredModel> {
-  const version = await api.latestVersion(task);
-  const files = await api.modelFiles(task, version);
+  let version = await api.latestVersion(task);
+  let files = await api.modelFiles(task, version);
+  const bytes = modelBytes(files) ?? 0;
+  const tooLarge = bytes > MODEL_BYTES ? { version, bytes } : null;
+  if (tooLarge !== null) {
+    version = await smallVersionBefore(api, task, version);
+    files = await api.modelFiles(task, version);
+  }
   const of = (name: string): ModelFile => {
     const file = files.find((candidate) => candidate.name === name);
     if (file === undefined) {
@@ -33,7 +44,20 @@ export async function latestModel(api: Api, task: string, progress: Progress): P
   const spec = await bytesOf(cache, of(SPEC), () => undefined);
   const model = await bytesOf(cache, of(MODEL), progress);
   await deleteOthers(cache, [of(SPEC), of(MODEL)]);
-  return { version, model: model.buffer, spec: parseDetectorSpec(spec) };
+  return { version, model: model.buffer, spec: parseDetectorSpec(spec), tooLarge };
+}
+
+function modelBytes(files: ModelVersion["files"]): number | undefined {
+  return files.find(({ name }) => name === MODEL)?.size;
+}
+
+async function smallVersionBefore(api: Api, task: string, latest: number): Promise<number> {
+  for await (const { version, files } of api.versionsBefore(task, latest)) {
+    if ((modelBytes(files) ?? Number.POSITIVE_INFINITY) <= MODEL_BYTES) {
+      return version;
+    }
+  }
+  throw new Failure("model-too-large");
 }
 
 export async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {

@@ -27,10 +27,13 @@ export class Results {
   readonly #progress = element("model-progress", HTMLProgressElement);
 
   readonly #correct = button("correct");
+  /** True once the user has moved the slider. */
+  #minScoreChosen = false;
 
   constructor(changed: () => void, switched: (on: boolean) => void, correct: () => void) {
     this.#correct.addEventListener("click", correct);
     this.#minScore.addEventListener("input", () => {
+      this.#minScoreChosen = true;
       this.#showMinScore();
       changed();
     });
@@ -42,6 +45,14 @@ export class Results {
   /** From 0 to 1. */
   get minScore(): number {
     return this.#minScore.valueAsNumber / 100;
+  }
+
+  /** Move the slider to a detector's own minimum score, unless the user has chosen one. */
+  suggestMinScore(score: number): void {
+    if (!this.#minScoreChosen) {
+      this.#minScore.valueAsNumber = Math.round(score * 100);
+      this.#showMinScore();
+    }
   }
 
   get source(): Source {

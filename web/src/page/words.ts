@@ -4,6 +4,7 @@ import type { PendingCorrection } from "../api";
 import type { Agreement } from "../detection/agreement";
 import type { Box, Detection } from "../detection/boxes";
 import type { Detector } from "../detectors";
+import type { StoredModel } from "../device/store";
 import type { Picture } from "../picture";
 
 /** Number of classes that are named for each detector. More would not fit on a phone. */
@@ -80,6 +81,14 @@ export function scaledHint({ width, height, scaledFrom }: Picture): string | nul
   return scaledFrom === null
     ? null
     : `The picture was too large for the service and was scaled in the browser, from ${scaledFrom.width} x ${scaledFrom.height} to ${width} x ${height} pixels.`;
+}
+
+/** Name the version that runs on this device, and the reason if it is not the latest. */
+export function deviceWords({ version, tooLarge }: Pick<StoredModel, "version" | "tooLarge">): string {
+  const words = `Model version ${version} runs on this device.`;
+  return tooLarge === null
+    ? words
+    : `${words} Version ${tooLarge.version} (${Math.round(tooLarge.bytes / 1e6)} MB) is too large for browsers.`;
 }
 
 /** Versions of the model; null if unknown. */
