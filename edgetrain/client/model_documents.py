@@ -46,9 +46,12 @@ class PretrainedDocument(Document):
     version: int
     imported: bool = Field(description="False if it was already registered.")
     manifest_key: str = Field(description="Key of the manifest, in ModelsBucket.")
-    source: str = Field(description="Package that contains the model.")
+    source: str = Field(description="Package or repository that contains the model.")
     licence: str = Field(description="Licence of the model (SPDX).")
     files: tuple[FileEntry, ...]
+    endpoint: str | None = Field(
+        default=None, description="The endpoint to which the command promoted the version; null if it did not."
+    )
 
 
 class DetectedDocument(Document):

@@ -9,7 +9,7 @@ import typer
 from edgetrain.cli import console, scores
 from edgetrain.cli.application import give_up
 from edgetrain.cli.cloud import federation
-from edgetrain.cli.commands import promote, rollout
+from edgetrain.cli.commands import import_pretrained, promote, rollout
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument, VersionOption
 from edgetrain.errors import DataInvalid, TaskNotFound
@@ -157,21 +157,7 @@ def verify(
         raise give_up(DataInvalid(f"{names}: the stored file does not match the manifest"))
 
 
-@group.command("import-pretrained")
-def import_pretrained(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
-    """Register the pretrained detector as version 1 of task `objects`."""
-    from edgetrain.client import pretrained
-
-    document = pretrained.import_pretrained(federation(cloud, data_dir))
-    if as_json:
-        console.emit(document)
-        return
-    console.result(
-        f"{document.task} version {document.version} ({document.source}, {document.licence}) "
-        + ("is registered" if document.imported else "was already registered")
-    )
-
-
+group.command("import-pretrained")(import_pretrained.import_pretrained)
 group.command()(promote.promote)
 group.command()(rollout.rollout)
 group.command()(rollout.rollback)

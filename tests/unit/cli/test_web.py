@@ -92,7 +92,7 @@ def test_the_first_detector_is_registered_if_there_is_none(monkeypatch, is_there
 
     def bring(federation):
         imported.append(federation)
-        return pretrained._document(_manifest(), "models/objects/000001/manifest.json", imported=True)
+        return pretrained._document(_manifest(), imported=True)
 
     monkeypatch.setattr(pretrained, "import_pretrained", bring)
     monkeypatch.setattr(web, "publish_site", lambda _cloud, _say: NOTHING_NEW)
@@ -106,5 +106,10 @@ def _manifest():
 
     entry = FileEntry(name="model.tflite", key="models/objects/000001/model.tflite", sha256="0" * 64, size=1)
     return Manifest(
-        task="objects", version=1, created_at="2026-01-01T00:00:00.000+00:00", files=(entry,), metrics={}, lineage={}
+        task="objects",
+        version=1,
+        created_at="2026-01-01T00:00:00.000+00:00",
+        files=(entry,),
+        metrics={},
+        lineage={"source": "npm:x", "licence": "Apache-2.0"},
     )

@@ -3,11 +3,12 @@
 import pytest
 
 from edgetrain import keys
-from edgetrain.client.pretrained import import_pretrained
+from edgetrain.client.pretrained import import_detr, import_pretrained
 from edgetrain.contracts import Manifest
-from edgetrain.errors import DataInvalid, UsageError
+from edgetrain.errors import DataInvalid, PackageMissing, UsageError
 from edgetrain.stores.base import read_record
 from edgetrain.tasks import objects
+from edgetrain.tasks.detr import description as detr
 from tests.unit.fakes.federation import memory_federation, play
 
 FILES = {keys.MODEL_FILE: b"model", keys.DETECTOR_FILE: b"{}", keys.LICENSE_FILE: b"licence"}
@@ -67,3 +68,44 @@ def test_other_bytes_are_stored(federation):
 
 def test_the_lineage_names_the_package():
     assert objects.LINEAGE["source"] == "npm:@mediapipe/objectron@0.4.1675468480"
+
+
+LARGE = {**FILES, keys.MODEL_FILE: b"large model"}
+
+
+def test_detr_never_takes_the_number_of_the_first_model(federation, monkeypatch):
+    """The endpoint calls its first model version 1, whether that is registered or not."""
+    monkeypatch.setattr(import_pretrained, "__defaults__", (lambda: FILES,))
+    result = import_detr(federation, lambda: LARGE)
+    assert (result.version, result.imported, result.source) == (2, True, "huggingface:facebook/detr-resnet-50")
+    assert read_record(federation.models, MANIFEST, Manifest).lineage == objects.LINEAGE
+    manifest = read_record(federation.models, result.manifest_key, Manifest)
+    assert (manifest.lineage, manifest.golden) == (detr.LINEAGE, detr.GOLDEN)
+    stored = {file.name: federation.models.get(file.key) for file in manifest.files}
+    assert stored == {**LARGE, keys.GOLDEN_FILE: objects.golden_picture()}
+
+
+def test_detr_follows_the_users_own_versions_and_is_registered_once(federation):
+    for run in ("run-7", "run-8"):
+        play(federation, federation.executions.start(run, "{}"), {"task": "objects"})
+    first = import_detr(federation, lambda: LARGE)
+    assert first.version == 3
+    again = import_detr(federation, lambda: pytest.fail("nothing is downloaded again"))
+    assert again == first.model_copy(update={"imported": False})
+
+
+@pytest.mark.parametrize(("model", "version"), [(b"large model", 2), (b"converted by another release", 3)])
+def test_an_interrupted_import_of_detr_is_continued_if_the_files_are_the_same(federation, model, version):
+    import_pretrained(federation, lambda: FILES)
+    del federation.models.objects[import_detr(federation, lambda: LARGE).manifest_key]
+    assert import_detr(federation, lambda: {**LARGE, keys.MODEL_FILE: model}).version == version
+
+
+def test_a_failed_download_changes_nothing(federation):
+    def offline():
+        raise PackageMissing("no network")
+
+    with pytest.raises(PackageMissing):
+        import_detr(federation, offline)
+    assert not federation.models.objects
+    assert federation.ledger.claim_version("objects", "run-7") == 1

@@ -1,0 +1,143 @@
+"""`edgetrain models import-pretrained --model detr-resnet-50`, with a tiny network in place of the hub's."""
+
+import hashlib
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import huggingface_hub
+import pytest
+from safetensors.numpy import save
+
+import edgetrain.client.federation
+from edgetrain import keys
+from edgetrain.client import pretrained
+from edgetrain.client.connection import Connection
+from edgetrain.contracts import DetectorInput, DetectorSpec, ServedPointer
+from edgetrain.stores.base import find_record
+from edgetrain.tasks.detr import description as detr
+from edgetrain.tasks.detr import weights
+from edgetrain.tasks.detr.conversion import convert
+from tests.unit.fakes.detr import tiny_weights
+from tests.unit.fakes.sagemaker import ENDPOINT, Bucket, SageMaker
+
+COMMAND = ("models", "import-pretrained", "--model", "detr-resnet-50")
+WEIGHTS = save(tiny_weights())
+INPUT, CATEGORIES = DetectorInput(height=64, width=64, scale=1 / 255, offset=0), (1, 2)
+MODEL = convert(tiny_weights(), INPUT, CATEGORIES)
+
+
+@dataclass
+class Hub:
+    """The hub's client. `file` is in its cache after a download."""
+
+    file: Path
+    body: bytes | None = WEIGHTS
+
+    def cached(self, repository, name, *, revision):
+        return str(self.file) if self.file.exists() else None
+
+    def download(self, repository, name, *, revision):
+        assert (repository, name, revision) == ("facebook/detr-resnet-50", "model.safetensors", detr.REVISION)
+        if self.body is None:
+            raise OSError("the file is not in the cache") from ConnectionError("no route")
+        self.file.write_bytes(self.body)
+        return str(self.file)
+
+
+@pytest.fixture(autouse=True)
+def hub(monkeypatch, tmp_path):
+    fake = Hub(tmp_path / "blob")
+    monkeypatch.setattr(huggingface_hub, "hf_hub_download", fake.download)
+    monkeypatch.setattr(huggingface_hub, "try_to_load_from_cache", fake.cached)
+    monkeypatch.setattr(weights, "WEIGHTS_SHA256", hashlib.sha256(WEIGHTS).hexdigest())
+    monkeypatch.setattr(detr, "MODEL_SHA256", hashlib.sha256(MODEL).hexdigest())
+    monkeypatch.setattr(detr, "INPUT", INPUT)
+    monkeypatch.setattr(detr, "CATEGORIES", CATEGORIES)
+    monkeypatch.setattr(pretrained.import_pretrained, "__defaults__", (lambda: {keys.MODEL_FILE: b"small"},))
+    return fake
+
+
+@pytest.fixture
+def served(federation, monkeypatch):
+    """Return the federation, with an endpoint for `objects`."""
+    with_endpoint = replace(federation, outputs=replace(federation.outputs, endpoints={"objects": ENDPOINT}))
+    clients = {"s3": Bucket(federation.models), "sagemaker": SageMaker()}
+    monkeypatch.setattr(edgetrain.client.federation, "connect", lambda _connection: with_endpoint)
+    monkeypatch.setattr(Connection, "client", lambda _self, name: clients[name])
+    return with_endpoint
+
+
+@pytest.fixture
+def cache(tmp_path):
+    folder = tmp_path / "cache" / "edgetrain" / "detr-resnet-50"
+    folder.mkdir(parents=True)
+    return folder
+
+
+def live(federation) -> int | None:
+    pointer = find_record(federation.models, keys.served_pointer("objects"), ServedPointer)
+    return None if pointer is None else pointer.version
+
+
+def stored(federation, name: str) -> bytes:
+    return federation.models.get(keys.model_file("objects", 2, name))
+
+
+def test_it_is_downloaded_converted_registered_and_promoted(edgetrain_, served, cache):
+    outcome = edgetrain_(*COMMAND)
+    assert outcome.stdout.splitlines() == [
+        "objects version 2 (huggingface:facebook/detr-resnet-50, Apache-2.0) is registered",
+        f"objects version 2 is live on endpoint {ENDPOINT}",
+    ]
+    for words in ("downloading", "converting", "too large for browsers", "models promote objects --version 1"):
+        assert words in outcome.stderr
+    assert live(served) == 2
+    assert stored(served, keys.MODEL_FILE) == MODEL == (cache / keys.MODEL_FILE).read_bytes()
+    assert DetectorSpec.model_validate_json(stored(served, keys.DETECTOR_FILE)).labels == detr.LABELS
+    assert all(words in stored(served, keys.LICENSE_FILE) for words in (b"Carion", b"changed", b"END OF TERMS"))
+    again = edgetrain_(*COMMAND, "--json").document
+    assert (again["version"], again["imported"], again["endpoint"]) == (2, False, ENDPOINT)
+
+
+def test_no_promote_leaves_the_endpoint_unchanged(edgetrain_, served):
+    assert "models promote objects --version 2" in edgetrain_(*COMMAND, "--no-promote").stderr
+    assert live(served) is None
+
+
+def test_the_small_detector_is_not_promoted_by_default(edgetrain_, served):
+    edgetrain_(*COMMAND)
+    assert edgetrain_("models", "import-pretrained", "--json").document["endpoint"] is None
+    assert live(served) == 2
+
+
+def test_without_an_endpoint_it_is_only_registered(edgetrain_, federation):
+    outcome = edgetrain_(*COMMAND)
+    assert outcome.code == 2
+    assert outcome.sentence.startswith("version 2 is registered, but task 'objects' has no endpoint")
+
+
+def test_without_a_network_it_says_what_to_put_where(edgetrain_, served, hub, cache):
+    hub.body = None
+    outcome = edgetrain_(*COMMAND)
+    assert outcome.code == 2
+    assert "(ConnectionError: no route)" in outcome.sentence
+    assert outcome.sentence.endswith(f"save it as {cache / 'model.safetensors'}")
+    (cache / "model.safetensors").write_bytes(WEIGHTS)
+    assert edgetrain_(*COMMAND).code == 0
+
+
+def test_weights_with_other_bytes_are_refused(edgetrain_, served, hub):
+    hub.body = WEIGHTS[:-1] + b"x"
+    outcome = edgetrain_(*COMMAND)
+    assert outcome.code == 2
+    assert f"delete {hub.file}" in outcome.sentence
+    assert not served.models.objects
+
+
+@pytest.mark.parametrize(("cached", "is_converted"), [(MODEL, False), (MODEL[:-1], True)], ids=["intact", "damaged"])
+def test_the_cached_model_is_used_if_it_is_intact(edgetrain_, served, hub, cache, cached, is_converted):
+    hub.file.write_bytes(WEIGHTS)
+    (cache / keys.MODEL_FILE).write_bytes(cached)
+    outcome = edgetrain_(*COMMAND)
+    assert ("converting" in outcome.stderr, "downloading" in outcome.stderr) == (is_converted, False)
+    assert stored(served, keys.MODEL_FILE) == MODEL == (cache / keys.MODEL_FILE).read_bytes()
