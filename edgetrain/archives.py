@@ -1,9 +1,25 @@
-"""Unpack `model.tar.gz` as SageMaker writes it: regular files and folders, whoever packed them."""
+"""Pack and unpack archives such as SageMaker's `model.tar.gz`: regular files and folders, whoever packed them."""
 
+import gzip
 import io
 import shutil
 import tarfile
+from collections.abc import Mapping
 from pathlib import Path
+
+
+def pack(files: Mapping[str, bytes]) -> bytes:
+    """Return a `.tar.gz` with these files, by their paths. Equal files give equal bytes everywhere: it has no times and no owner."""
+    packed = io.BytesIO()
+    with (  # uncompressed, because weights would shrink only by a tenth
+        gzip.GzipFile(filename="", mode="wb", compresslevel=0, fileobj=packed, mtime=0) as compressed,
+        tarfile.open(fileobj=compressed, mode="w", format=tarfile.PAX_FORMAT) as archive,
+    ):
+        for name, body in sorted(files.items()):
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = len(body), 0o644
+            archive.addfile(entry, io.BytesIO(body))
+    return packed.getvalue()
 
 
 def unpack(body: bytes, folder: Path) -> None:

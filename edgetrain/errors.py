@@ -342,7 +342,7 @@ class ExtraMissing(UsageError):
 
 
 class PackageMissing(UsageError):
-    """An npm package with the pretrained detector or a font of the generated writers is missing, or has another version."""
+    """A pretrained detector or a font of the generated writers is missing, or has another version."""
 
 
 class BuildFailed(PermanentError):

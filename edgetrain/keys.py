@@ -56,6 +56,10 @@ def test_data(task: str, dataset_id: str) -> str:
     return f"datasets/{task}/{dataset_id}/test.safetensors"
 
 
+def validation_data(task: str, dataset_id: str) -> str:
+    return f"datasets/{task}/{dataset_id}/validation.safetensors"
+
+
 #: The camera name of pictures from feedback, in the COCO file that is used for training.
 FEEDBACK_CAMERA: Final = "feedback"
 
@@ -71,7 +75,7 @@ def picture_name(sha256: str, extension: str) -> str:
 
 
 def annotations(task: str, dataset_id: str, part: str) -> str:
-    """Return the key of the COCO file for a data set's `train` or `test` part."""
+    """Return the key of the COCO file for a data set's `train`, `validation` or `test` part."""
     return f"datasets/{task}/{dataset_id}/instances_{part}.json"
 
 
@@ -116,6 +120,14 @@ GOLDEN_FILE: Final = "golden.jpg"  # the picture of a detector's self-test
 #: All training programs; each task has a pointer to its current build.
 PROGRAMS_PREFIX: Final = "programs/"
 POINTER_FILE: Final = "current.json"
+
+
+#: The parts of tasks that the training image lacks (`edgetrain.tasks.job_archive`).
+TASKS_PREFIX: Final = "tasks/"
+
+
+def job_archive(task: str, program_id: str, task_sha256: str | None) -> str:
+    return f"{TASKS_PREFIX}{task}/{program_id}/{task_sha256 or 'task'}.tar.gz"
 
 
 def program_prefix(task: str, program_id: str) -> str:

@@ -53,8 +53,16 @@ CHAINED_SESSION_SECONDS: Final = 3_600
 # Amazon S3: smaller objects are written by one request, larger ones in parts of this size. A writer keeps one part in memory.
 PART_BYTES: Final = 16 * MIB
 
-# Memory that a training process uses to cache the features of frozen layers (edgetrain.runtime.features).
+# A training process caches the features of frozen layers in memory up to the first size, and on disk up to the second
+# (edgetrain.runtime.features).
 KEPT_FEATURES_BYTES: Final = 64 * MIB
+STORED_FEATURES_BYTES: Final = 2048 * MIB
+JOB_FEATURES_BYTES: Final = 1024 * 1024 * MIB  # a training job may use its disk
+
+# A detector's data: objects in one picture, and the scaled pictures of one client and of the test and the validation set.
+PICTURE_OBJECTS: Final = 256
+CLIENT_PICTURES_BYTES: Final = 600 * MIB
+MEASURED_PICTURES_BYTES: Final = 300 * MIB
 
 # Amazon API Gateway (HTTP APIs) and SageMaker.
 HTTP_API_PAYLOAD_BYTES: Final = 10 * MIB

@@ -59,6 +59,8 @@ ARCHIVES: Final = "jobs/*/model.tar.gz"
 VERSIONS: Final = "models/*"
 VERSION_FILES: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.SPEC_FILE))
 WEIGHTS: Final = f"models/*/{keys.WEIGHTS_FILE}"
+PROGRAMS: Final = tuple(f"{keys.PROGRAMS_PREFIX}*/{name}" for name in (keys.POINTER_FILE, keys.SPEC_FILE))
+TASKS: Final = f"{keys.TASKS_PREFIX}*"
 SERVED: Final = "models/*/served.json"
 
 
@@ -70,7 +72,7 @@ STATES: Final[dict[str, StateSpec]] = {
                 reads=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, PICTURES, FEEDBACK),
                 writes=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, PICTURES),
             ),
-            models=Objects(reads=(WEIGHTS,)),
+            models=Objects(reads=(WEIGHTS, *PROGRAMS, TASKS)),
             runs=Objects(reads=(TRAINING,), writes=(TRAINING,)),
             ledger=(Rows(actions=("Query",), partitions=(keys.ledger_feedback("*"),)),),
         ),
@@ -193,10 +195,10 @@ class CentralStack(Stack):
             CfnOutput(self, "NotebookOutput", value=notebook.name).override_logical_id("NotebookInstanceName")
 
     def _job_role(self, storage: Storage, image: ContainerImage) -> iam.Role:
-        """Return the rights of a job: read data sets and initial weights, and write below jobs/."""
+        """Return the rights of a job: read data sets, initial weights and tasks' files, and write below jobs/."""
         access = Access(
             data=Objects(reads=(DATA_SETS,)),
-            models=Objects(reads=(JOBS, WEIGHTS), writes=(JOBS,), writes_parts=(JOBS,)),
+            models=Objects(reads=(JOBS, WEIGHTS, TASKS), writes=(JOBS,), writes_parts=(JOBS,)),
         )
         return SageMakerRole(
             self,

@@ -42,6 +42,7 @@ REPORTS: Final = "runs/*/reports/*.html"
 DATA_POINTER: Final = "datasets/*/current.json"
 DATA_INDEX: Final = "datasets/*/index.json"
 TEST_DATA: Final = "datasets/*/test.safetensors"
+VALIDATION_DATA: Final = "datasets/*/validation.safetensors"
 # The ledger, by kind of row.
 RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
 BUDGETS: Final = "PRIVACY"
@@ -143,7 +144,7 @@ STATES: Final[dict[str, StateSpec]] = {
     ),
     "EvaluateModel": StateSpec(
         access=Access(
-            data=Objects(reads=(DATA_INDEX, TEST_DATA)),
+            data=Objects(reads=(DATA_INDEX, TEST_DATA, VALIDATION_DATA)),
             models=Objects(reads=(PROGRAMS,)),
             runs=Objects(reads=(RUN, GLOBALS, SEALED, CLOSED, EVALUATED, STATISTICS), writes=(EVALUATED, STATISTICS)),
             ledger=(RUN_ROWS,),

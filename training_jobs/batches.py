@@ -6,6 +6,8 @@ import numpy as np
 import numpy.typing as npt
 import tensorflow as tf
 
+from edgetrain.runtime.features import Seen
+
 #: Random changes of training pictures: of the size, of the position (as fractions of the extent), and of the brightness.
 ZOOM: Final = 0.25
 SHIFT: Final = 0.12
@@ -16,6 +18,10 @@ MIDDLE: Final = 128.0
 OUTSIDE: Final = 110.0
 #: An object is removed if less than this fraction of it remains.
 LEAST_SHARE: Final = 0.6
+#: If features are computed once, a picture has this many fixed views, itself included, as far as all of them are at most MOST_VIEWED.
+VIEWS: Final = 3
+MOST_VIEWED: Final = 3_000
+VIEWED_AT_ONCE: Final = 32
 
 Array = npt.NDArray[Any]
 
@@ -27,9 +33,8 @@ def batches_of_epoch(
 
     Each `pictures` batch gets random changes, and with `mirror` half of the pictures are flipped horizontally.
     """
-    rng = np.random.default_rng([seed, epoch])
-    wanted = -(-len(rows) // size) * size
-    order = np.concatenate([rng.permutation(rows) for _ in range(-(-wanted // len(rows)))])[:wanted]
+    order = _order(rows, size, np.random.default_rng([seed, epoch]))
+    wanted = len(order)
     all_x, all_y = tf.constant(x), tf.constant(y)
 
     def batch_of(number: Any, chosen: Any) -> tuple[Any, Any]:
@@ -42,6 +47,43 @@ def batches_of_epoch(
 
     batches = tf.data.Dataset.from_tensor_slices(order.reshape(-1, size)).enumerate()
     return batches.map(batch_of, num_parallel_calls=tf.data.AUTOTUNE, deterministic=True).prefetch(2)
+
+
+def with_views(pictures: Array, objects: Array, seed: int) -> tuple[Array, Array]:
+    """Return the pictures and their objects, followed by randomly changed copies of all of them, if there are few."""
+    copies = min(VIEWS, MOST_VIEWED // len(pictures)) - 1
+    if copies < 1:
+        return pictures, objects
+    x, y = np.concatenate([pictures] * (1 + copies)), np.concatenate([objects] * (1 + copies))
+    for begin in range(len(pictures), len(x), VIEWED_AT_ONCE):
+        part = slice(begin, begin + VIEWED_AT_ONCE)
+        seen, moved = seen_differently(tf.cast(x[part], tf.float32), tf.constant(y[part]), [seed, -begin], mirror=False)
+        x[part], y[part] = seen.numpy(), moved.numpy()
+    return x, y
+
+
+def batches_of_features(
+    seen: Seen, y: Array, shape: tuple[int, ...], examples: int, rows: Array, size: int, seed: int, epoch: int
+) -> Any:
+    """Return the batches of `batches_of_epoch` with the features, of this `shape`, of a random view of each example.
+
+    `seen` and `y` have one view of all `examples` after the other.
+    """
+    rng = np.random.default_rng([seed, epoch])
+    order = _order(rows, size, rng)
+    order = order + examples * rng.integers(len(y) // examples, size=len(order))
+
+    def batch_of(chosen: Any) -> tuple[Any, Any]:
+        features = tf.numpy_function(seen, [chosen], tf.float32)
+        return tf.ensure_shape(features, [size, *shape]), tf.gather(y, chosen)
+
+    return tf.data.Dataset.from_tensor_slices(order.reshape(-1, size)).map(batch_of).prefetch(2)
+
+
+def _order(rows: Array, size: int, rng: np.random.Generator) -> Array:
+    """Return the rows in a random order, and some again until the last batch is complete."""
+    wanted = -(-len(rows) // size) * size
+    return np.concatenate([rng.permutation(rows) for _ in range(-(-wanted // len(rows)))])[:wanted]
 
 
 def seen_differently(pictures: Any, objects: Any, seed: Any, *, mirror: bool) -> tuple[Any, Any]:

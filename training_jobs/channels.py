@@ -2,7 +2,8 @@
 
 import json
 import sys
-from dataclasses import dataclass
+import tarfile
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,9 @@ from edgetrain.datasets.pictures import PictureSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, TrainingJobInvalid
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.tasks.base import Task
-from training_jobs.folders import BASE, JobFolders
+from edgetrain.tasks.job_archive import use_archive
+from edgetrain.tasks.registry import get_task
+from training_jobs.folders import BASE, TASK, JobFolders
 
 Array = npt.NDArray[Any]
 #: Input modes in which a channel's objects are files; `Pipe` provides a stream.
@@ -61,6 +64,28 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
     return Channel(x, y)
 
 
+def with_room(channel: Channel, most: int) -> Channel:
+    """Return a detector's examples with room for `most` objects in each picture."""
+    y = np.pad(channel.y, ((0, 0), (0, most - channel.y.shape[1]), (0, 0)))
+    y[:, channel.y.shape[1] :, 0] = -1
+    return replace(channel, y=y)
+
+
+def read_task(folders: JobFolders, name: str, folder: Path) -> Task:
+    """Return the task with this name, or in this file. The archive in channel `task`, if there is one, is unpacked into `folder`.
+
+    Raises:
+        TrainingJobInvalid: the channel contains something else.
+        TaskNotFound, TaskInvalid: the task is unknown, or its file is wrong.
+    """
+    archive = next(folders.channel(TASK).rglob("*.tar.gz"), None)
+    try:
+        file = None if archive is None else use_archive(archive.read_bytes(), folder)
+    except (tarfile.TarError, OSError, EOFError) as error:
+        raise TrainingJobInvalid(f"channel {TASK!r} does not have a task's archive: {error}") from error
+    return get_task(name if file is None else str(file))
+
+
 def read_base(folders: JobFolders) -> dict[str, Array]:
     """Return the weights in channel `base` by name; none if there is no such channel.
 
@@ -97,10 +122,14 @@ def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     try:
         pictures = beside if beside.is_dir() else annotated[0].parent
         collection = CocoFolder(annotated[0], pictures, most_pictures=sys.maxsize)
-        parts = list(PictureSource(task, collection, HoldOut(share=0)))
+        source = PictureSource(task.with_objects(collection.most_objects), collection, HoldOut(share=0), is_whole=True)
+        parts = list(source)
     except DataFileInvalid as error:
         raise TrainingJobInvalid(str(error)) from error
-    x, y = np.concatenate([part.x[:] for part in parts]), np.concatenate([part.y for part in parts])
+    y = np.concatenate([part.y for part in parts])
+    x, begin = np.empty((len(y), *task.x.shape), np.uint8), 0
+    for part in parts:
+        x[begin : begin + len(part.y)], begin = part.x[:], begin + len(part.y)
     whose = [part.client for part in parts for _ in part.y]
     corrected = tuple(number for number, client in enumerate(whose) if client == keys.FEEDBACK_CAMERA)
     return Channel(x, y, collection.labels, corrected)

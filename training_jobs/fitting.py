@@ -3,7 +3,7 @@
 import math
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, Final
@@ -12,24 +12,23 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.detection.baselines import constant_metrics
+from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
-from edgetrain.runtime.evaluation import scores_of
+from edgetrain.runtime.evaluation import threshold_of
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.building import task_spec
+from edgetrain.tasks.building import licence_files
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.silence import quiet
 from training_jobs.checkpoints import Checkpoints, State, job_of
 from training_jobs.hyperparameters import Hyperparameters
+from training_jobs.learner import Learner
 from training_jobs.time_limit import TimeIsUp, TimeLimit
 
 #: Measured parts of the data: prefixes of their metrics' names.
 VALIDATION, TEST = "validation", "test"
-#: Steps until the learning rate reaches its maximum, but at most a tenth of all steps.
-WARM_UP_STEPS: Final = 100
 #: Fraction of corrected examples in an epoch: people correct few pictures, and the model is wrong in these.
 CORRECTED_SHARE: Final = 0.25
-#: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
-LOSSES_AT_ONCE: Final = 128
 
 Array = npt.NDArray[Any]
 Say = Callable[[str], None]
@@ -37,12 +36,17 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True)
 class Fitted:
-    """A trained Keras model with its spec and metrics: those of the test set by their own names, the others as they were printed."""
+    """A trained Keras model with its spec and metrics: those of the test set by their own names, the others as they were printed.
+
+    `min_score` is a detector's score threshold, and `licences` are the files with the notices of pretrained layers.
+    """
 
     model: Any
     spec: TaskSpec
     metrics: dict[str, float]
     history: tuple[dict[str, float], ...]
+    min_score: float = MIN_SCORE
+    licences: Mapping[str, bytes] = field(default_factory=dict)
 
 
 def fit(
@@ -53,6 +57,7 @@ def fit(
     checkpoints: Path,
     say: Say,
     *,
+    validation: tuple[Array, Array] | None = None,
     base: Mapping[str, Array] = MappingProxyType({}),
     corrected: Sequence[int] = (),
     began: float | None = None,
@@ -63,19 +68,41 @@ def fit(
     GPUs each processes one batch, and the learning rate is multiplied by their number (Goyal et al., "Accurate, Large Minibatch SGD", 2017,
     section 2.1). `say` gets a line of metrics for each epoch. `base` are initial weights, by their names in a program. `corrected` are
     examples (by their numbers) that are used more often: they make up at least `CORRECTED_SHARE` of an epoch. `began` is the start of the
-    instance's time (default: now).
+    instance's time (default: now). Without `validation`, which are examples and their labels, a part of the training examples is used.
+    If the backbone is tuned and there is no `base`, a training with the frozen backbone comes first.
 
     Raises:
-        TrainingJobInvalid: `base` does not fit this model, or no epoch ended in time.
+        TrainingJobInvalid: `base` does not fit this model, there is no backbone to tune, or no epoch ended in time.
         ModelDiverged: the loss is not finite.
     """
-    train, validation = split(len(data.y), wanted)
-    train = more_often(train, corrected)
+    if wanted.tune_backbone:
+        _check_tunable(task, name)
+    if wanted.tune_backbone and not base:  # the gradients of an untrained head would spoil the pretrained layers
+        from edgetrain.tasks.variables import program_weights
+
+        say("training the other layers first, with the backbone frozen")
+        frozen = wanted.model_copy(update={"tune_backbone": False})
+        first = fit(
+            task,
+            name,
+            data,
+            frozen,
+            checkpoints / "frozen",
+            lambda _: None,
+            validation=validation,
+            corrected=corrected,
+            began=began,
+        )
+        base = program_weights(first.model)
+    train = np.arange(len(data.y))
+    if validation is None:
+        train, held_out = split(len(data.y), wanted)
+        validation = data.x[held_out], data.y[held_out]
     with quiet():
-        job = _Job(task, name, data, wanted, train)
+        job = Learner(task, name, data.x, data.y, more_often(train, corrected), wanted)
     job.begin_with(base)
     settings = {**wanted.model_dump(exclude={"max_seconds"}), "model": name}
-    identity = job_of(settings, data.x, data.y, *base.values())
+    identity = job_of(settings, data.x, data.y, *validation, *base.values())
     kept = Checkpoints(checkpoints, identity)
     state, checkpoint = State(job=identity), kept.newest()
     limit = TimeLimit(wanted.max_seconds, time.time() if began is None else began)
@@ -84,7 +111,7 @@ def fit(
         job.restore(checkpoint[1])
         limit.resume(state.seconds)
         say(f"continuing after epoch {state.epoch}")
-    while state.epoch < wanted.epochs and state.epoch - state.best < wanted.patience:
+    while state.epoch < wanted.epochs and state.epoch - state.best < max(1, wanted.patience):
         if state.epoch and not limit.has_room():
             say(f"stopping after epoch {state.epoch}: the next one would not end within {wanted.max_seconds} seconds")
             break
@@ -92,7 +119,7 @@ def fit(
             with limit.epoch():
                 metrics = {
                     "train_loss": job.epoch(state.epoch),
-                    **job.measured(VALIDATION, data.x[validation], data.y[validation]),
+                    **job.measured(VALIDATION, *validation),
                 }
         except TimeIsUp as error:
             if not state.epoch:
@@ -108,141 +135,39 @@ def fit(
             )
         history = (*state.history, metrics)
         losses = [epoch[f"{VALIDATION}_loss"] for epoch in history]
-        best = 1 + int(np.argmin(losses))
+        best = 1 + int(np.argmin(losses)) if wanted.patience else len(history)
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
         kept.write(state, job.tensors())
     job.restore(kept.tensors_of(state.best))
+    return _finished(job, state, data, validation, say)
+
+
+def _check_tunable(task: Task, name: str) -> None:
+    with quiet():
+        from edgetrain.tasks.tuning import unfreeze
+
+        if not unfreeze(build_model(task, name)):
+            raise TrainingJobInvalid(
+                f"tune_backbone is true: expected false for model {name}, which has no frozen layers"
+            )
+
+
+def _finished(job: Learner, state: State, data: Examples, validation: tuple[Array, Array], say: Say) -> Fitted:
+    """Measure the kept weights on the test set, and choose a detector's score threshold."""
+    from edgetrain.tasks.tuning import round_to_half
+
+    is_detector, min_score = job.spec.kind == "detection", MIN_SCORE
+    if is_detector:  # devices and browsers download its file
+        round_to_half(job.tuned)
     tested = job.measured(TEST, data.test_x, data.test_y)
     say(f"kept epoch={state.best} {pairs(tested)}")
-    own = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
-    return Fitted(
-        job.without_optimiser(),
-        job.spec,
-        {**own, **state.history[state.best - 1], "epochs": float(state.epoch)},
-        state.history,
-    )
-
-
-class _Job:
-    """The model with its optimiser."""
-
-    def __init__(self, task: Task, name: str, data: Examples, wanted: Hyperparameters, rows: Array) -> None:
-        import keras
-        import tensorflow as tf
-
-        from edgetrain.tasks.exporting import seeded, with_layers_of
-        from edgetrain.tasks.variables import weight_specs
-
-        tf.config.experimental.enable_op_determinism()
-        devices = gpus()
-        strategy = tf.distribute.MirroredStrategy(devices) if len(devices) > 1 else tf.distribute.get_strategy()
-        replicas = strategy.num_replicas_in_sync
-        self._size, self._data, self._wanted, self._rows = wanted.batch_size * replicas, data, wanted, rows
-        steps = wanted.epochs * -(-len(rows) // self._size)
-        warm_up = min(WARM_UP_STEPS, steps // 10)
-        highest = wanted.learning_rate * replicas
-        rate = keras.optimizers.schedules.CosineDecay(
-            highest / (warm_up + 1), steps - warm_up, warmup_target=highest, warmup_steps=warm_up
-        )
-
-        def loss(labels: Any, answers: Any) -> Any:
-            """Compute the loss of a batch. The losses need its size; if Keras does not know it, it is one device's batch."""
-            size = answers.shape[0] or wanted.batch_size
-            shape = self.model.output_shape[1:]  # Keras drops the axis of a single column
-            return self._loss(tf.ensure_shape(labels, [size, *labels.shape[1:]]), tf.reshape(answers, [size, *shape]))
-
-        def on_every_device() -> Any:
-            with strategy.scope():
-                return build_model(task, name)
-
-        self.model = seeded(on_every_device, wanted.seed)
-        self._loss = self.model.loss
-        with strategy.scope():
-            self.model.compile(keras.optimizers.Adam(rate, global_clipnorm=task.client.clip_norm), loss)
-            self.model.optimizer.build(self.model.trainable_variables)
-        spec = task_spec(task, name, weight_specs(self.model), self._loss.given)
-        self.spec = with_layers_of(self.model, spec)
-
-    def begin_with(self, base: Mapping[str, Array]) -> None:
-        """Load the weights of another training."""
-        if not base:
-            return
-        from edgetrain.tasks.variables import program_variables
-
-        variables = program_variables(self.model)
-        shapes = {name: tuple(variable.shape) for name, variable in variables.items()}
-        # Versions of earlier releases have no statistics: in this case the new model's start from scratch.
-        shapes = {name: shape for name, shape in shapes.items() if name in base or name not in self.spec.statistics}
-        if {name: array.shape for name, array in base.items()} != shapes:
-            raise TrainingJobInvalid("the base version's weights belong to another model, or to other classes")
-        for name in shapes:
-            variables[name].assign(base[name])
-
-    def epoch(self, number: int) -> float:
-        """Train on all examples once; return the mean loss."""
-        from training_jobs.batches import batches_of_epoch
-
-        batches = batches_of_epoch(
-            self._data.x,
-            self._data.y,
-            self._rows,
-            self._size,
-            self._wanted.seed,
-            number,
-            pictures=self.spec.kind == "detection",
-            mirror=self._wanted.mirror,
-        )
-        return float(self.model.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
-
-    def measured(self, part: str, x: Array, y: Array) -> dict[str, float]:
-        """Return the loss and the task's metrics on a part of the data."""
-        size = self._wanted.batch_size
-        filled = np.arange(-(-len(x) // size) * size) % len(x)  # the losses need complete batches
-        answers = np.concatenate([self._predict(x[rows]) for rows in filled.reshape(-1, size)])
-        step = size * max(1, LOSSES_AT_ONCE // size)
-        parts = [slice(begin, begin + step) for begin in range(0, len(filled), step)]
-        losses = np.concatenate([np.asarray(self._loss(y[filled[rows]], answers[rows])) for rows in parts])
-        scores = {"loss": float(losses[: len(x)].mean())}
-        if math.isfinite(scores["loss"]):
-            scores |= scores_of(self.spec, answers[: len(x)], y, self._own_metrics)
-        return {f"{part}_{name}": value for name, value in scores.items()}
-
-    def _predict(self, batch: Array) -> Array:
-        """Return the model's answers for a batch. Every device computes all of them."""
-        return np.asarray(self.model.predict_on_batch(batch.astype(np.float32)))[: len(batch)]
-
-    def _own_metrics(self, y: Array, answers: Array) -> dict[str, float]:
-        """Return the metrics that the task defines as functions."""
-        own = self.model.own_metrics
-        return {name: float(np.mean(measure(y.astype(np.float32), answers))) for name, measure in own.items()}
-
-    def tensors(self) -> dict[str, Array]:
-        """Return everything that a step changes."""
-        return {variable.path: np.asarray(variable.numpy()) for variable in self._variables()}
-
-    def restore(self, tensors: Mapping[str, Array]) -> None:
-        """Restore the result of `tensors`."""
-        for variable in self._variables():
-            variable.assign(tensors[variable.path])
-
-    def without_optimiser(self) -> Any:
-        """Return a model without the optimiser, which can be loaded anywhere: a saved optimiser would include our own loss."""
-        alone = type(self.model).from_config(self.model.get_config())
-        if not alone.built:  # since Keras 3.16 the caller has to do this
-            alone.build(self.model.input_shape)
-        alone.set_weights(self.model.get_weights())
-        alone.loss, alone.own_metrics = self._loss, self.model.own_metrics
-        return alone
-
-    def _variables(self) -> list[Any]:
-        return [*self.model.variables, *self.model.optimizer.variables]
-
-
-def gpus() -> list[str]:
-    """Return TensorFlow's names of the machine's GPUs."""
-    import tensorflow as tf
-
-    return [device.name for device in tf.config.list_logical_devices("GPU")]
+    metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
+    if is_detector:
+        metrics |= constant_metrics(data.test_y, job.spec.labels)
+        min_score = threshold_of(job.spec, job.answers(validation[0]), validation[1]) or min_score
+        say(f"score threshold {min_score:g}")
+    metrics |= {**state.history[state.best - 1], "epochs": float(state.epoch)}
+    return Fitted(job.without_optimiser(), job.spec, metrics, state.history, min_score, licence_files(job.model))
 
 
 def split(examples: int, wanted: Hyperparameters) -> tuple[Any, Any]:

@@ -20,6 +20,10 @@ BASE_VARIABLE: Final = "SAGEMAKER_BASE_DIR"
 DEFAULT_BASE: Final = "/opt/ml"
 TRAIN: Final = "train"
 TEST: Final = "test"
+#: The channel with validation examples, if the data have their own.
+VALIDATION: Final = "validation"
+#: The channel with the parts of the task that the image lacks, if there are any (`edgetrain.tasks.job_archive`).
+TASK: Final = "task"
 #: The channel with initial weights, if there are any.
 BASE: Final = "base"
 FAILURE_CHARACTERS: Final = 1024

@@ -19,7 +19,7 @@ def _unquoted(value: Any) -> Any:
 
 
 class Hyperparameters(BaseModel):
-    """The hyperparameters. All except `task` have defaults."""
+    """The hyperparameters. All except `task` have defaults; a task may have its own for some (`TrainingDefaults`)."""
 
     model_config = ConfigDict(frozen=True, extra="forbid", allow_inf_nan=False)
 
@@ -33,10 +33,12 @@ class Hyperparameters(BaseModel):
     learning_rate: float = Field(default=0.002, gt=0, le=10)
     #: Whether to train on horizontally flipped pictures too. Not suitable for text and digits.
     mirror: bool = False
-    #: Fraction of the training examples that is used for validation.
+    #: Whether the model's frozen layers learn too, at a lower rate (`edgetrain.tasks.tuning`).
+    tune_backbone: bool = False
+    #: Fraction of the training examples that is used for validation, unless there is a channel `validation`.
     validation_share: float = Field(default=0.1, gt=0, lt=1)
-    #: Epochs without a better validation loss until training stops.
-    patience: int = Field(default=8, ge=1)
+    #: Epochs without a better validation loss until training stops, and the best epoch is kept. 0: the last one is kept.
+    patience: int = Field(default=8, ge=0)
     seed: int = Field(default=7, ge=0, lt=2**31)
     #: SageMaker stops the job after this time. The job ends by itself before, with its best epoch.
     max_seconds: int | None = Field(default=None, ge=1)

@@ -46,6 +46,7 @@ def train_locally(
     epochs: int | None = None,
     learning_rate: float | None = None,
     mirror: bool | None = None,
+    tune_backbone: bool | None = None,
     seed: int | None = None,
     progress: Callable[[str], None],
 ) -> CentralResult:
@@ -60,10 +61,18 @@ def train_locally(
         TrainingJobFailed: the job failed; the sentence is its own reason.
     """
     chosen = get_task(task)
+    chosen_model(chosen, model)
+    chosen = chosen if source is None else source.fit(chosen, model)
     folders = JobFolders(folder.resolve())
     file = file_of(task)
     named = task if file is None else str(file.resolve())
-    settings = {"epochs": epochs, "learning_rate": learning_rate, "mirror": mirror, "seed": seed}
+    settings = {
+        "epochs": epochs,
+        "learning_rate": learning_rate,
+        "mirror": mirror,
+        "tune_backbone": tune_backbone,
+        "seed": seed,
+    }
     _lay_out(folders, chosen, source, as_strings({"task": named, "model": chosen_model(chosen, model), **settings}))
     for note in () if source is None else source.notes:
         progress(note)

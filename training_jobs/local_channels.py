@@ -13,10 +13,10 @@ from edgetrain.stores.packed_lists import PackedList, list_pieces
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import load_examples
 from training_jobs.channels import PICTURES
-from training_jobs.folders import TEST, TRAIN, JobFolders
+from training_jobs.folders import TEST, TRAIN, VALIDATION, JobFolders
 
 #: The channels with examples that a job may have.
-CHANNELS: Final = (TRAIN, "validation", TEST)
+CHANNELS: Final = (TRAIN, VALIDATION, TEST)
 
 
 def write_channels(folders: JobFolders, task: Task, source: ClientSource | None) -> list[str]:
@@ -44,7 +44,7 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
 
 
 def _channel_of(part: ClientPart) -> str:
-    return TEST if part.held_out else TRAIN
+    return VALIDATION if part.validation else TEST if part.held_out else TRAIN
 
 
 def _own_parts(task: Task) -> list[ClientPart]:

@@ -71,14 +71,17 @@ def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> Non
     from edgetrain.tasks import exporting
     from edgetrain.tasks.freezing import freeze
     from edgetrain.tasks.models import with_ending
+    from edgetrain.tasks.splitting import halves_of
 
     model, spec = fitted.model, fitted.spec
-    frozen = freeze(model, spec)
-    bodies = {keys.MODEL_FILE: frozen.program, FROZEN_GRAPH: frozen.graph}
+    frozen = freeze(model, spec.model_copy(update={"features": None}))
+    bodies = {keys.MODEL_FILE: frozen.program, FROZEN_GRAPH: frozen.graph, **fitted.licences}
     if spec.kind == "detection":
-        bodies[keys.DETECTOR_FILE] = _json(detector_of(spec, model.output_shape[1]))
+        bodies[keys.DETECTOR_FILE] = _json(detector_of(spec, model.output_shape[1], fitted.min_score))
     try:
-        bodies[keys.PROGRAM_FILE] = exporting.export_program(model, spec)
+        halves = halves_of(model)
+        learner = model if halves is None else halves.head
+        bodies[keys.PROGRAM_FILE] = exporting.export_program(learner, spec, front=halves and halves.front)
     except LayerNotSupported as error:
         say(f"no training program: {error}")
     for name, body in bodies.items():

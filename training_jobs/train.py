@@ -2,24 +2,26 @@
 
 It uses the folders of `training_jobs.folders`, prints one line of metrics for each epoch, and returns 0, or 1 with the reason in
 `output/failure`.
-Channels: `train` and `test`; a part of `train`, chosen by the seed, is used for validation, and `test` only for the final measurement.
+Channels: `train`, `validation` and `test`, which is only for the final measurement. Without `validation`, a part of `train` is used, chosen
+by the seed. `base` may have initial weights, and `task` the parts of the task that the image lacks.
 """
 
 import os
 import platform
 import sys
+import tempfile
 import traceback
+from pathlib import Path
 
 from edgetrain.contracts import TrainedModel
 from edgetrain.errors import EdgetrainError, TrainingJobInvalid
 from edgetrain.garbage import collect_rarely
-from edgetrain.tasks.base import Examples
+from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.building import chosen_model
-from edgetrain.tasks.registry import get_task
-from training_jobs.channels import read_base, read_channel
+from training_jobs.channels import Channel, read_base, read_channel, read_task, with_room
 from training_jobs.fitting import fit
-from training_jobs.folders import FAILURE_CHARACTERS, TEST, TRAIN, JobFolders
-from training_jobs.hyperparameters import read_hyperparameters
+from training_jobs.folders import FAILURE_CHARACTERS, TEST, TRAIN, VALIDATION, JobFolders
+from training_jobs.hyperparameters import Hyperparameters, read_hyperparameters
 from training_jobs.outputs import save
 
 
@@ -46,22 +48,48 @@ def run(folders: JobFolders) -> TrainedModel:
         TaskNotFound, TaskInvalid, UsageError: the task, or its model, is unknown, or its file is wrong.
     """
     wanted = read_hyperparameters(folders.hyperparameters)
-    task = get_task(wanted.task)
+    with tempfile.TemporaryDirectory() as unpacked:
+        return _train(folders, read_task(folders, wanted.task, Path(unpacked)), wanted)
+
+
+def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedModel:
     name = chosen_model(task, wanted.model)
-    train, test = read_channel(folders, TRAIN, task), read_channel(folders, TEST, task)
-    if train.labels != test.labels:
-        raise TrainingJobInvalid(
-            f"channel test has the classes {test.labels[:20]}: expected {train.labels[:20]}, as train"
-        )
-    if train.labels:
-        task = task.with_labels(train.labels)
-    _say(f"{len(train.y)} examples to train on, {len(test.y)} to test, model {task.name}/{name}")
-    data = Examples(train.x, train.y, test.x, test.y)
-    base = read_base(folders)
-    # SageMaker writes the configuration when the instance's time begins, and downloads the data after it.
-    began = folders.hyperparameters.stat().st_mtime
-    fitted = fit(task, name, data, wanted, folders.checkpoints, _say, base=base, corrected=train.corrected, began=began)
-    return save(folders, fitted, wanted.model_dump(mode="json"), data.test_x, _say)
+    task, channels = _read_data(folders, task.with_model(name))
+    wanted = wanted if task.training_defaults is None else task.training_defaults.fill(wanted)
+    train, test, own = channels[TRAIN], channels[TEST], channels.get(VALIDATION)
+    validated = "" if own is None else f"{len(own.y)} to validate, "
+    _say(f"{len(train.y)} examples to train on, {validated}{len(test.y)} to test, model {task.name}/{name}")
+    fitted = fit(
+        task,
+        name,
+        Examples(train.x, train.y, test.x, test.y),
+        wanted,
+        folders.checkpoints,
+        _say,
+        validation=None if own is None else (own.x, own.y),
+        base=read_base(folders),
+        corrected=train.corrected,
+        # SageMaker writes the configuration when the instance's time begins, and downloads the data after it.
+        began=folders.hyperparameters.stat().st_mtime,
+    )
+    return save(folders, fitted, wanted.model_dump(mode="json"), test.x, _say)
+
+
+def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel]]:
+    """Return the task as the data define it, and the examples of each channel in its format."""
+    names = (TRAIN, TEST, *([VALIDATION] if folders.channel(VALIDATION).is_dir() else []))
+    channels = {name: read_channel(folders, name, task) for name in names}
+    labels = channels[TRAIN].labels
+    for name, channel in channels.items():
+        if channel.labels != labels:
+            raise TrainingJobInvalid(
+                f"channel {name} has the classes {channel.labels[:20]}: expected {labels[:20]}, as train"
+            )
+    task = task.with_labels(labels) if labels else task
+    if task.kind != "detection":
+        return task, channels
+    most = max(channel.y.shape[1] for channel in channels.values())
+    return task.with_objects(most), {name: with_room(channel, most) for name, channel in channels.items()}
 
 
 def _say(line: str) -> None:

@@ -104,7 +104,7 @@ def _check(rounds: Rounds, held: Held, opened: OpenRound, offer: UpdateOffer, st
         base_sha256=opened.weights.sha256,
         num_examples=offer.num_examples,
     )
-    spec = TaskSpec.model_validate_json(rounds.models.get(opened.spec.key))
+    spec = TaskSpec.model_validate_json(rounds.models.get(opened.spec.key)).exchanged(opened.settings)
     source, masked_bytes = (
         rounds.runs.open(stored.key, version_id=stored.version_id, size=stored.size),
         opened.number_format.masked_bytes,

@@ -17,15 +17,15 @@ from edgetrain.contracts import (
     TrainingRequest,
     metric_of,
 )
+from edgetrain.detection.baselines import constant_metrics, worse_than_constant
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.runtime.frozen import Measured, measure
 from edgetrain.stores.base import read_record, read_verified, write_record
 
-#: Test pictures in the report, and the minimum score of the detections shown there.
+#: Test pictures in the report.
 SHOWN: Final = 12
-SHOWN_SCORE: Final = 0.3
 
 #: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.
 ROUNDING: Final = 1e-9
@@ -38,6 +38,7 @@ def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingReques
 
     The new model is good enough if the first of its task's metrics is worse than the live version's by at most `margin`; for an error
     metric, by at most that fraction of it. If no version is live, or the live one has other classes, every model is good enough.
+    A detector also has to beat a constant box.
     """
     training = read_training(stores, request.training_id)
     key = keys.training_file(training.training_id, keys.SCORED_FILE)
@@ -59,9 +60,12 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     of_live = None if live is None else _measured(stores, live, spec, x, y)
     live_metrics = None if of_live is None else of_live.metrics
     is_good_enough, why = _decision(spec.metrics[0], measured.metrics, live, live_metrics, training.input.margin)
+    metrics = measured.metrics | (constant_metrics(y, spec.labels) if spec.kind == "detection" else {})
+    if (worse := worse_than_constant(metrics)) is not None:
+        is_good_enough, why = False, worse
     return ScoredModel(
         training_id=training.training_id,
-        metrics=measured.metrics,
+        metrics=metrics,
         by_class=measured.by_class,
         live_version=None if live is None else live.version,
         live_metrics=live_metrics,
@@ -91,7 +95,8 @@ def _decision(
     if live_metrics is None:
         return (
             True,
-            f"{metric} is {new:.4f}; version {live.version} cannot be compared, because it has no exported model or other classes",
+            f"{metric} is {new:.4f}; version {live.version} cannot be compared, because it has no exported model or other classes "
+            "or inputs",
         )
     old = live_metrics[metric]
     scores = f"{metric} is {new:.4f}, compared with {old:.4f} for version {live.version}"
@@ -110,7 +115,7 @@ def _seen(measured: Measured, objects: Array) -> tuple[SeenPicture, ...]:
             truths=tuple(
                 (label, 1.0, *box) for label, *box, _ in np.round(objects[row].astype(float), 4).tolist() if label >= 0
             ),
-            found=tuple(tuple(detection.row()) for detection in detections if detection.score >= SHOWN_SCORE),
+            found=tuple(tuple(detection.row()) for detection in detections if detection.score >= measured.min_score),
         )
         for row, detections in enumerate(measured.found[:SHOWN])
     )

@@ -14,15 +14,17 @@ from edgetrain.contracts import (
     DataIndex,
     StartedTraining,
     StartTrainingRequest,
+    TrainingDefaults,
     TrainingInput,
     TrainingRecord,
 )
-from edgetrain.errors import InvalidRunInput, ModelNotFound, UsageError
+from edgetrain.errors import InvalidRunInput, ModelNotFound, TaskChanged, TaskNotBuilt, UsageError
+from edgetrain.federated.data_and_program import import_command
 from edgetrain.federated.input_checks import check_same, parse_as
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.rounds.start_run import run_id_from
 from edgetrain.stores.base import find_record, read_record, write_record
-from edgetrain.stores.current_task import read_index
+from edgetrain.stores.current_task import find_job_archive, read_index, read_program
 
 #: A managed spot job may wait for capacity for as long as it may run, so its total limit is twice the run time.
 SPOT_WAIT: Final = 2
@@ -76,10 +78,16 @@ def start_training(
         return StartedTraining(training_id=training_id, is_due=False, job=None)
     if run_input.base_version is not None:
         _check_base(stores, run_input.task, run_input.base_version)
+    program = known or _of_program(stores, index, run_input)
+    if program.defaults is not None:
+        run_input = program.defaults.fill(run_input)
     record = TrainingRecord(
         training_id=training_id,
         task=run_input.task,
         input=run_input,
+        defaults=program.defaults,
+        archive_key=program.archive_key,
+        model=program.model,
         dataset_id=index.dataset_id,
         job_name=training_id.replace("_", "-")[:NAME_CHARACTERS].rstrip("-"),
         execution_arn=request.execution_arn,
@@ -92,14 +100,43 @@ def start_training(
     return StartedTraining(training_id=training_id, is_due=True, job=job_request(known, pinned, platform))
 
 
+@dataclass(frozen=True)
+class _OfProgram:
+    """The fields of a training's record that come from the task's program."""
+
+    defaults: TrainingDefaults | None = None
+    archive_key: str | None = None
+    model: str | None = None
+
+
+def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> _OfProgram:
+    """Return what the program of these data determines. A task of the training image needs no program.
+
+    Raises:
+        InvalidRunInput: the input names another model than that for which a detector's pictures were scaled.
+    """
+    try:
+        program, spec = read_program(stores.models, index)
+    except (TaskNotBuilt, TaskChanged):
+        return _OfProgram()
+    is_detector = spec.kind == "detection"
+    if is_detector and given.model not in (None, spec.model):
+        raise InvalidRunInput(
+            f"model is {given.model!r}: expected {spec.model!r}, for which the pictures were imported, or import them again with "
+            f"`{import_command(given.task, index.source)} --model {given.model}`"
+        )
+    archive_key = find_job_archive(stores.models, program)
+    return _OfProgram(spec.training_defaults, archive_key, spec.model if is_detector else None)
+
+
 def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) -> dict[str, Any]:
     """Build the request of SageMaker's CreateTrainingJob."""
     run_input, buckets = record.input, platform.bucket_names
     settings = {"task": run_input.task, "epochs": run_input.epochs, "batch_size": run_input.batch_size}
     settings |= {"learning_rate": run_input.learning_rate, "patience": run_input.patience, "mirror": run_input.mirror}
-    settings |= {"seed": run_input.seed, "max_seconds": run_input.max_seconds} | (
-        {"model": run_input.model} if run_input.model else {}
-    )
+    settings |= {"seed": run_input.seed, "max_seconds": run_input.max_seconds}
+    optional = {"model": run_input.model or record.model, "tune_backbone": run_input.tune_backbone}
+    settings |= {name: value for name, value in optional.items() if value}
     output = {"S3OutputPath": f"s3://{buckets['models']}/{keys.job_output(record.training_id)}"}
     if platform.key_arn is not None:  # SageMaker ignores the bucket's default key, so checkpoints need it here too
         output["KmsKeyId"] = platform.key_arn
@@ -134,6 +171,8 @@ def _channels(record: TrainingRecord, index: DataIndex, buckets: Mapping[str, st
     data = f"s3://{buckets['data']}"
     if index.pictures is not None:
         channel_keys = {"train": index.pictures.train_manifest.key, "test": index.pictures.test_manifest.key}
+        if index.pictures.validation_manifest is not None:
+            channel_keys["validation"] = index.pictures.validation_manifest.key
         kind = "ManifestFile"
     else:
         clients = keys.client_data(record.task, record.dataset_id, "x").removesuffix("x.safetensors")
@@ -142,6 +181,8 @@ def _channels(record: TrainingRecord, index: DataIndex, buckets: Mapping[str, st
     if record.input.base_version is not None:
         base = keys.model_file(record.task, record.input.base_version, keys.WEIGHTS_FILE)
         channels["base"] = ("S3Prefix", f"s3://{buckets['models']}/{base}")
+    if record.archive_key is not None:
+        channels["task"] = ("S3Prefix", f"s3://{buckets['models']}/{record.archive_key}")
     return [
         {
             "ChannelName": name,

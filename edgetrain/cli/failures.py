@@ -38,6 +38,7 @@ EXTRAS = {
     "aws_cdk": "deploy",
     "awslambdaric": "local",
     "cheroot": "local",
+    "huggingface_hub": "tasks",
     "ijson": "tasks",
     "keras": "tasks",
     "matplotlib": "plots",

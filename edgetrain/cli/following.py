@@ -194,6 +194,8 @@ def line_of(round_: "RoundDocument", rounds: int | None) -> str:
 
 def closing_words(document: "RunDocument") -> str:
     """Describe the result of a successful run in one sentence."""
+    from edgetrain.detection.baselines import worse_than_constant
+
     count = len(document.rounds)
     rounds = f"{count} round{'' if count == 1 else 's'}"
     if count < document.input.rounds:
@@ -206,7 +208,9 @@ def closing_words(document: "RunDocument") -> str:
     model = f"model {document.model.task} version {document.model.version}"
     private = spent_privacy(document)
     result = f"run {document.run_id}: {rounds}, {model}" + (f" ({scored})" if scored else "")
-    return f"{result}, {private}" if private else result
+    result = f"{result}, {private}" if private else result
+    worse = worse_than_constant(document.model.metrics or {})
+    return result if worse is None else f"{result}; {worse}"
 
 
 def spent_privacy(document: "RunDocument") -> str | None:

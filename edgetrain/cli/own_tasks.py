@@ -1,5 +1,6 @@
 """Checks for tasks in users' files, which may have changed since the import, before a run or a training starts."""
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from edgetrain.cli import console
@@ -7,7 +8,6 @@ from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
     from edgetrain.client.federation import Federation
-    from edgetrain.stores.base import ObjectStore
 
 
 def see_changes(federation: "Federation", typed: str, run_input: dict[str, Any]) -> None:
@@ -17,8 +17,8 @@ def see_changes(federation: "Federation", typed: str, run_input: dict[str, Any])
         EdgetrainError: see `edgetrain.client.task_changes.bring_up_to_date`.
     """
     from edgetrain import keys
-    from edgetrain.client.task_changes import bring_up_to_date, is_outdated
-    from edgetrain.tasks.registry import changeable_task, file_here
+    from edgetrain.client.task_changes import bring_up_to_date
+    from edgetrain.tasks.registry import changeable_task
 
     run_id = run_input.get("run_id")
     if run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None:
@@ -26,31 +26,45 @@ def see_changes(federation: "Federation", typed: str, run_input: dict[str, Any])
     task = changeable_task(typed)
     if task is not None:
         bring_up_to_date(federation, task, typed, console.note)
-        return
-    file = file_here(typed)
-    if file is not None and is_outdated(federation.models, typed, file):
-        console.note(
-            f"{file} has changed since the import, but the run uses the imported version: use --task {file} to train the changed file."
-        )
+    else:
+        _note_changes(federation, typed, "run")
 
 
-def check_central(data: "ObjectStore", typed: str) -> None:
-    """Check that a training job can train this task on its current data.
+def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
+    """Make sure that a training job can train this task on its current data, and return the task's name.
+
+    A task's file is uploaded as it is now. If only its name is typed, the job gets the file as it was last uploaded.
 
     Raises:
-        UsageError: the task is defined in a file, which a training job cannot read.
-        DataNotFound, TaskChanged: no data were imported, or they have other labels or shapes.
+        UsageError: the task's file was never uploaded.
+        EdgetrainError: see `edgetrain.client.task_changes.bring_up_to_date`.
     """
-    from edgetrain.client.task_changes import read_data, with_labels_of
-    from edgetrain.federated.data_and_program import check_belong
+    from edgetrain.client.task_changes import bring_up_to_date
+    from edgetrain.stores.current_task import find_job_archive, read_index, read_program
     from edgetrain.tasks.registry import changeable_task, task_names
 
     task = changeable_task(typed)
-    if typed not in task_names():
-        raise UsageError(
-            f"task {typed} is defined in a file, which a training job cannot read: train with --task FILE --local, "
-            "or install the task as a package"
-        )
     if task is not None:
-        index = read_data(data, task, typed)
-        check_belong(index, with_labels_of(index, task), typed, typed)
+        bring_up_to_date(connect(), task, typed, console.note, for_job=True)
+        return task.name
+    if typed not in task_names():
+        federation = connect()
+        program, _ = read_program(federation.models, read_index(federation.data, typed))
+        if find_job_archive(federation.models, program) is None:
+            raise UsageError(
+                f"a training job needs the file of task {typed}, which was not uploaded: train with --task FILE"
+            )
+        _note_changes(federation, typed, "training")
+    return typed
+
+
+def _note_changes(federation: "Federation", name: str, what: str) -> None:
+    """Print a note if the task's file is in the current folder, and has changed since the import."""
+    from edgetrain.client.task_changes import is_outdated
+    from edgetrain.tasks.registry import file_here
+
+    file = file_here(name)
+    if file is not None and is_outdated(federation.models, name, file):
+        console.note(
+            f"{file} has changed since the import, but the {what} uses the imported version: use --task {file} to train the changed file."
+        )

@@ -9,7 +9,7 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain import __version__, keys
+from edgetrain import __version__, keys, limits
 from edgetrain.client.data import dataset_id_of, encoded_pieces, make_current, store_examples, store_index
 from edgetrain.client.encoding import Counts, count_labels, encoding_of, identity_of
 from edgetrain.client.federation import Federation
@@ -44,9 +44,11 @@ class _Import:
     labels: dict[str, Counts] = field(default_factory=dict)
 
     def put(self, part: ClientPart) -> ClientPart | None:
-        """Store a part, unless it exists, and record it. Thread-safe. Returns the part if it belongs to the test set."""
+        """Store a part, unless it exists, and record it. Thread-safe. Returns the part unless it is for training."""
         if self.pictures is not None:
             self.pictures.put(part)
+        if part.validation:
+            return part
         key_of = keys.client_test_data if part.held_out else keys.client_data
         key = key_of(self.task, self.dataset_id, part.client)
         digest = self._compared(key, part) if key in self.existing else None
@@ -125,10 +127,12 @@ def store_clients(
     bucket = federation.outputs.data_bucket
     pictures = StoredPictures(data, bucket, task.name, source.labels) if task.kind == "detection" else None
     done = _Import(data, task.name, dataset_id, existing, encoding, pictures)
-    sample = HeldOutSample(test_examples, seed)
+    if pictures is not None:  # a function holds them in memory
+        test_examples = min(test_examples, max(1, limits.MEASURED_PICTURES_BYTES // task.x.size))
+    tests, validations = HeldOutSample(test_examples, seed), HeldOutSample(test_examples, seed)
     for number, held_out in enumerate(_stored(done, source)):
         if held_out is not None:
-            sample.add(held_out.client, held_out.x, held_out.y)
+            (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
         if progress is not None:
             progress(number + 1, len(source))
     for part, entries in (("training", done.clients), ("test", done.client_tests)):
@@ -136,16 +140,17 @@ def store_clients(
             raise DataFileInvalid(
                 f"task {task.name}: the {source.kind} data have no {part} examples: expected at least one"
             )
-    x, y = sample.arrays()
-    test_key = keys.test_data(task.name, dataset_id)
-    test = store_examples(data, test_key, x, y)
     index = DataIndex(
         task=task.name,
         dataset_id=dataset_id,
         clients=tuple(done.clients[name] for name in sorted(done.clients)),
         client_tests=tuple(done.client_tests[name] for name in sorted(done.client_tests)),
-        test=FileEntry(name=test_key.rsplit("/", 1)[-1], key=test_key, sha256=test.sha256, size=test.size),
-        test_examples=len(y),
+        test=_store_sample(data, keys.test_data(task.name, dataset_id), tests),
+        test_examples=len(tests),
+        validation=_store_sample(data, keys.validation_data(task.name, dataset_id), validations)
+        if validations
+        else None,
+        validation_examples=len(validations),
         labels=source.labels,
         pictures=None if pictures is None else pictures.finish(dataset_id),
         source={**settings, "imported_with": __version__},
@@ -155,6 +160,11 @@ def store_clients(
         columns=source.columns,
     )
     return store_index(data, index)
+
+
+def _store_sample(data: ObjectStore, key: str, sample: HeldOutSample) -> FileEntry:
+    stored = store_examples(data, key, *sample.arrays())
+    return FileEntry(name=key.rsplit("/", 1)[-1], key=key, sha256=stored.sha256, size=stored.size)
 
 
 def _columns_now(data: ObjectStore, task: str) -> tuple[str, ...]:

@@ -18,6 +18,7 @@ from edgetrain.client.run_documents import RoundDocument, RunDocument
 from edgetrain.client.runs import read_run
 from edgetrain.errors import ModelDiverged, TrainingFailed, UsageError
 from edgetrain.federated import weights
+from edgetrain.federated.moments import without_moments
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.facts import RunFacts
 from edgetrain.reporting.reading import read_facts
@@ -141,7 +142,7 @@ def _federated(
         warm_up_epochs=0.0,
         **_last(curve),
         bytes_from_owners=bytes_out_of_clients(facts.rounds),
-        bytes_to_owners=facts.spec.model_bytes * sum(round_.clients for round_ in facts.rounds),
+        bytes_to_owners=facts.model_bytes * sum(round_.clients for round_ in facts.rounds),
         dollars=cost.dollars,
         costs=tuple(CostItem(what=line.what, arithmetic=line.arithmetic, dollars=line.dollars) for line in cost.lines),
         error=None,
@@ -199,12 +200,12 @@ def _central(
 def _read_pooled(federation: Federation, facts: RunFacts) -> _Pooled:
     record, spec = facts.record, facts.spec
     program = federation.models.get(keys.program_file(record.task, record.program_id, keys.PROGRAM_FILE))
-    initial = keys.program_file(record.task, record.program_id, keys.WEIGHTS_FILE)
+    initial = read_verified(federation.runs, keys.global_model(record.run_id, 0), record.initial_sha256)
     bodies = [read_verified(federation.data, member.key, member.sha256) for member in facts.data.clients]
     names = [tensor.name for tensor in spec.y]
     return _Pooled(
         program=TrainingProgram(program, spec),
-        initial=weights.decode(read_verified(federation.models, initial, record.initial_sha256)),
+        initial=without_moments(weights.decode(initial)),
         train=_examples(bodies, names),
         test=_examples([read_verified(federation.data, facts.data.test.key, facts.data.test.sha256)], names),
         size=sum(len(body) for body in bodies),

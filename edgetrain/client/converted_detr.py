@@ -5,12 +5,12 @@ from collections.abc import Callable
 
 from edgetrain import keys, limits
 from edgetrain.application.files import bundled_file
+from edgetrain.client.detr_weights import read_weights
 from edgetrain.client.whole_files import replace_file
 from edgetrain.contracts import DetectorSpec
 from edgetrain.tasks import objects
 from edgetrain.tasks.detr import description as detr
 from edgetrain.tasks.detr.conversion import convert, decoder_of
-from edgetrain.tasks.detr.weights import read_weights
 from edgetrain.user_cache import writable_folder
 
 

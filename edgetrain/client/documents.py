@@ -29,6 +29,7 @@ class ImportDocument(Document):
     clients: int
     examples: int
     test_examples: int
+    validation_examples: int = Field(default=0, description="A detector's images for choosing its score threshold.")
     examples_per_client: dict[str, int]
     examples_per_label: dict[str, int] = Field(
         description="Number of training examples by label, in the order of the class numbers. For a detector: objects, not images."

@@ -24,6 +24,9 @@ class HeldOutSample:
         self._draws = np.empty(0)
         self._kept: list[Array] = []
 
+    def __len__(self) -> int:
+        return len(self._draws)
+
     def add(self, client: str, x: Rows, y: Array) -> None:
         """Add one client's examples: `x` [n, ...], `y` [n, ...]. Reads only the selected rows of `x`."""
         if not self._kept:  # the operating system allocates memory only when it is written

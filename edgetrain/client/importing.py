@@ -7,12 +7,13 @@ from edgetrain.client.client_data import store_clients
 from edgetrain.client.data import Split, make_current, store_split
 from edgetrain.client.documents import ImportDocument
 from edgetrain.client.federation import Federation
-from edgetrain.client.programs import current_program, store_program, use_program
+from edgetrain.client.programs import current_program, store_build, use_program
 from edgetrain.contracts import ProgramPointer, TaskSpec
+from edgetrain.datasets.pictures import MODEL
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
 from edgetrain.stores.base import read_record
-from edgetrain.stores.current_task import file_of, read_index, read_program
+from edgetrain.stores.current_task import file_of, find_index, read_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import models_of
 
@@ -32,8 +33,8 @@ def import_task(
     """Build the program, store the data, and make both current when everything is stored.
 
     `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`. `model` defaults to the
-    current one, or to the task's first. `stored` receives the number of stored objects and the total. An interrupted import does not
-    affect runs.
+    current one, or to the task's first; for `detection`, to the one that was chosen by name, or to the one that suits the data.
+    `stored` receives the number of stored objects and the total. An interrupted import does not affect runs.
 
     Raises:
         UsageError: the number of clients, alpha or the model is invalid.
@@ -41,18 +42,19 @@ def import_task(
         LayerNotSupported: the model has an unsupported layer.
         DataInvalid: a stored object of this data set or program was modified.
     """
-    from edgetrain.tasks.building import chosen_model, load_or_build
-    from edgetrain.tasks.built_programs import task_sha256
+    from edgetrain.tasks.building import load_or_build
 
-    chosen_model(task, model)
-    if isinstance(split, ClientSource) and split.labels:
-        task = task.with_labels(split.labels)
-    built = load_or_build(task, model or model_in_use(federation, task), progress=progress)
+    if task.model_for(is_generated=False) is None:
+        model = model or model_in_use(federation, task)
+    elif model is None and (earlier := find_index(federation.data, task.name)) is not None:
+        model = earlier.source.get(MODEL)
+    task = fitted_task(task, split, model)
+    built = load_or_build(task, model, progress=progress)
     if isinstance(split, Split):
         index = store_split(federation, task, split, stored)
     else:
         index = store_clients(federation, task, split, seed=seed, progress=stored)
-    program, uploaded = store_program(federation.models, task.name, built.program_id, built.files, task_sha256(task))
+    program, uploaded = store_build(federation.models, task, built)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
     use_program(federation.models, program, in_use=program_in_use(federation, task.name))
     make_current(federation.data, index)
@@ -66,6 +68,7 @@ def import_task(
         clients=len(index.clients),
         examples=sum(sizes.values()),
         test_examples=index.test_examples,
+        validation_examples=index.validation_examples,
         examples_per_client=sizes,
         examples_per_label=dict(
             zip(index.encoding.labels if index.encoding else (), index.examples_per_label, strict=False)
@@ -74,6 +77,18 @@ def import_task(
         program_id=built.program_id,
         program_uploaded=uploaded,
     )
+
+
+def fitted_task(task: Task, data: Split | ClientSource | None, model: str | None) -> Task:
+    """Return the task as the data and the chosen model define it.
+
+    Raises:
+        UsageError: the task has no such model, or defines other classes.
+    """
+    from edgetrain.tasks.building import chosen_model
+
+    chosen_model(task, model)
+    return data.fit(task, model) if isinstance(data, ClientSource) else task
 
 
 def program_in_use(federation: Federation, task: str) -> ProgramPointer | None:

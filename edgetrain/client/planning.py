@@ -76,18 +76,18 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
     wanted = parse_input(dict(run_input))
     index = read_index(federation.data, wanted.task)
     program, spec = read_program(federation.models, index)
-    wanted = wanted.fitted_to(len(index.clients))
+    wanted = wanted.fitted_to(len(index.clients), wanted.defaults_for(spec, index))
     if not wanted.functions:
         raise UsageError(
             "a plan covers only clients that are Lambda functions: expected clients_per_round of 1 or more"
         )
     recorded = list(_recorded(federation))
     alike = [run for run in recorded if run.run.program_id == program.program_id]
-    settings = wanted.client.over(spec.client)
+    settings = wanted.client_settings(spec.client)
     known = [rate for run in alike if (rate := run.seconds_of_an_example) is not None]
     rate = median(known) if known else _measured(federation, index, program, spec, settings)
     examples = mean(client.num_examples for client in index.clients)
-    a_model = spec.model_bytes
+    a_model = spec.exchanged(settings).model_bytes
     functions = min(wanted.max_concurrency, wanted.functions)
     work = Work(
         batches=functions,
@@ -117,7 +117,7 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
         prices_of=prices.DATE,
         recorded_runs=tuple(run.run.run_id for run in recorded),
         is_measured=not known,
-        sent=spec.parameters,
+        sent=spec.exchanged(settings).parameters,
         frozen=spec.constants,
         privacy=None if wanted.privacy is None else plan_privacy(wanted, len(index.clients)),
     )
@@ -177,8 +177,8 @@ def _measured(
     examples = weights.decode(read_verified(federation.data, index.test.key, index.test.sha256))
     few = {name: array[:MEASURED_EXAMPLES] for name, array in examples.items()}
     trainer, rng = TrainingProgram(body, spec), np.random.default_rng(0)
-    began = time.perf_counter()
     x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
+    began = time.perf_counter()
     trainer.train(weights.decode(base), x, y, settings, rng, deadline=None)
     return (time.perf_counter() - began) / examples_trained(len(x), settings)
 

@@ -7,6 +7,9 @@ from edgetrain import keys
 from edgetrain.contracts import FileEntry, ProgramPointer
 from edgetrain.errors import DataInvalid
 from edgetrain.stores.base import ObjectStore, find_record
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.built_programs import BuiltProgram, task_sha256
+from edgetrain.tasks.job_archive import job_archive
 
 JSON = "application/json"
 
@@ -35,6 +38,20 @@ def store_program(
     entries = tuple(_entry(task, program_id, name, body) for name, body in sorted(files.items()))
     created = [_store(models, entry, files[entry.name]) for entry in entries]
     return ProgramPointer(task=task, program_id=program_id, files=entries, task_sha256=task_sha256), any(created)
+
+
+def store_build(models: ObjectStore, task: Task, built: BuiltProgram) -> tuple[ProgramPointer, bool]:
+    """Store a task's build as `store_program` does, and the archive that a central training of this task needs.
+
+    Raises:
+        DataInvalid: a stored file of this build has other content.
+    """
+    sha256 = task_sha256(task)
+    stored = store_program(models, task.name, built.program_id, built.files, sha256)
+    key = keys.job_archive(task.name, built.program_id, sha256)
+    if models.find(key) is None and (archive := job_archive(task, built)) is not None:
+        models.put_once(key, archive)
+    return stored
 
 
 def use_program(models: ObjectStore, program: ProgramPointer, in_use: ProgramPointer | None = None) -> None:

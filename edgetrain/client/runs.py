@@ -121,7 +121,7 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         program_id=record.program_id,
         input=record.input,
         client=record.client,
-        statistics=() if spec is None else spec.statistics,
+        statistics=() if spec is None else spec.exchanged(record.client).statistics,
         model=_model(federation, state.row),
         rounds=tuple(read_rounds(state.row.rounds, read_round)),
     )

@@ -16,7 +16,7 @@ from edgetrain.stores.coco_files import write_manifest, write_pieces
 from edgetrain.stores.packed_lists import PackedList, list_pieces
 
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
-TRAIN, TEST = "train", "test"
+TRAIN, VALIDATION, TEST = PARTS = "train", "validation", "test"
 
 
 class StoredPictures:
@@ -29,9 +29,9 @@ class StoredPictures:
         #: Keys of stored images, also of other data sets.
         self._existing = set(data.keys(self._prefix))
         self._lock = Lock()
-        #: Part (train or test) -> the images and annotations of each client, and the file names of the images.
-        self._lists: dict[str, dict[str, tuple[PackedList, PackedList]]] = {TRAIN: {}, TEST: {}}
-        self._names: dict[str, set[str]] = {TRAIN: set(), TEST: set()}
+        #: Part -> the images and annotations of each client, and the file names of the images.
+        self._lists: dict[str, dict[str, tuple[PackedList, PackedList]]] = {part: {} for part in PARTS}
+        self._names: dict[str, set[str]] = {part: set() for part in PARTS}
 
     def put(self, part: ClientPart) -> None:
         """Store the new images of a part, and record their annotations.
@@ -48,7 +48,7 @@ class StoredPictures:
                 annotations.add(thing)
         images.close()
         annotations.close()
-        name = TEST if part.held_out else TRAIN
+        name = VALIDATION if part.validation else TEST if part.held_out else TRAIN
         with self._lock:
             self._lists[name][part.client] = images, annotations
             self._names[name] |= names
@@ -57,7 +57,15 @@ class StoredPictures:
         """Write the COCO files of the data set, and the manifests for training jobs."""
         train, train_manifest = self._write(dataset_id, TRAIN)
         test, test_manifest = self._write(dataset_id, TEST)
-        return PictureData(train=train, train_manifest=train_manifest, test=test, test_manifest=test_manifest)
+        validation = self._write(dataset_id, VALIDATION) if self._lists[VALIDATION] else (None, None)
+        return PictureData(
+            train=train,
+            train_manifest=train_manifest,
+            test=test,
+            test_manifest=test_manifest,
+            validation=validation[0],
+            validation_manifest=validation[1],
+        )
 
     def _stored(self, picture: PictureFile) -> dict[str, Any]:
         """Store an image, and return its entry for the COCO file, with its new and its original name."""

@@ -5,22 +5,25 @@ from pathlib import Path
 
 from edgetrain.client.federation import Federation
 from edgetrain.client.importing import model_in_use
-from edgetrain.client.programs import current_program, store_program, use_program
+from edgetrain.client.programs import current_program, store_build, use_program
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
 from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskNotBuilt
 from edgetrain.federated.data_and_program import check_belong, import_command
 from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.current_task import find_index, read_index, read_program
+from edgetrain.stores.current_task import find_index, find_job_archive, read_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.sources import digest_of, read_sources
 
 
-def bring_up_to_date(federation: Federation, task: Task, name: str, progress: Callable[[str], None]) -> None:
+def bring_up_to_date(
+    federation: Federation, task: Task, name: str, progress: Callable[[str], None], *, for_job: bool = False
+) -> None:
     """Rebuild the task's program if its file has changed, so that a new run trains the current version.
 
     `name` is the task's name or file, as the user typed it. Programs of earlier versions have no hash of their file. They are rebuilt for
-    the comparison; without TensorFlow, they stay in use and the user gets a warning.
+    the comparison; without TensorFlow, they stay in use and the user gets a warning. `for_job`: a central training follows, which needs
+    the task's sources. Earlier versions did not upload them.
 
     Raises:
         DataNotFound: the task has no imported data.
@@ -30,11 +33,12 @@ def bring_up_to_date(federation: Federation, task: Task, name: str, progress: Ca
     from edgetrain.tasks.building import load_or_build
 
     index = read_data(federation.data, task, name)
-    task = with_labels_of(index, task)
+    task = task_of_data(index, task)
     current = _program_of(federation, index)
     check_belong(_with_encoding(index, current), task, name, name)
     program, sha256 = (None if current is None else current[0]), task_sha256(task)
-    if program is not None and sha256 is not None and program.task_sha256 == sha256:
+    is_current = program is not None and sha256 is not None and program.task_sha256 == sha256
+    if program is not None and is_current and (not for_job or find_job_archive(federation.models, program)):
         return
     try:
         built = load_or_build(task, model_in_use(federation, task), progress=progress)
@@ -43,7 +47,7 @@ def bring_up_to_date(federation: Federation, task: Task, name: str, progress: Ca
             raise
         progress(f"The run uses the existing program. It is unknown whether {name} has changed since: {error}.")
         return
-    fresh, _ = store_program(federation.models, task.name, built.program_id, built.files, sha256)
+    fresh, _ = store_build(federation.models, task, built)
     use_program(federation.models, fresh, in_use=program)
     if program is None or program.program_id != built.program_id:
         progress(f"{name} has changed since its program was built: new runs use program {built.program_id}.")
@@ -64,13 +68,16 @@ def upload_build(federation: Federation, task: Task, built: BuiltProgram, name: 
     index = find_index(federation.data, task.name)
     if index is not None:
         check_belong(index, built.spec, name, name)
-    program, _ = store_program(federation.models, task.name, built.program_id, built.files, task_sha256(task))
+    program, _ = store_build(federation.models, task, built)
     use_program(federation.models, program)
 
 
-def with_labels_of(index: DataIndex | None, task: Task) -> Task:
-    """Return the task with the labels of its data, if the data have their own."""
-    return task.with_labels(index.labels) if index is not None and index.labels else task
+def task_of_data(index: DataIndex | None, task: Task) -> Task:
+    """Return the task as its imported data define it: their labels, if they have their own, and a detector's shapes."""
+    if index is None:
+        return task
+    task = task.with_labels(index.labels) if index.labels else task
+    return task if index.encoding is None else task.with_shapes(index.encoding.x, index.encoding.y)
 
 
 def read_data(data: ObjectStore, task: Task, name: str) -> DataIndex:

@@ -45,7 +45,6 @@ class TrainingExecution:
 
     training_id: str
     execution_arn: str
-    epochs: int
 
 
 def connect_trainings(connection: Connection) -> Trainings:
@@ -82,7 +81,7 @@ def start_training(
     arn = trainings.executions.start(training_id, json.dumps(wanted))
     if arn is None:
         raise RunInputDiffers(f"training {training_id!r} exists already: expected another id")
-    return TrainingExecution(training_id, arn, checked.epochs)
+    return TrainingExecution(training_id, arn)
 
 
 def follow(

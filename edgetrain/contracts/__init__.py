@@ -117,6 +117,7 @@ from edgetrain.contracts.steps import (
     WrittenReport,
 )
 from edgetrain.contracts.tasks import (
+    MOMENTS,
     SCHEDULE_FIELDS,
     ClientData,
     ClientSettings,
@@ -131,9 +132,11 @@ from edgetrain.contracts.tasks import (
     OptimizerName,
     PictureData,
     ProgramPointer,
+    RunDefaults,
     Schedule,
     TaskSpec,
     TensorSpec,
+    TrainingDefaults,
 )
 from edgetrain.contracts.tickets import (
     Availability,
@@ -160,6 +163,7 @@ __all__ = [
     "JOB_FIELDS",
     "JOB_METRICS",
     "METRICS",
+    "MOMENTS",
     "NEW_INPUT",
     "OWN_STRATEGY",
     "ROBUST_RULES",
@@ -248,6 +252,7 @@ __all__ = [
     "RoundNumber",
     "RoundPrivacy",
     "RoundRequest",
+    "RunDefaults",
     "RunFailure",
     "RunInput",
     "RunPosition",
@@ -285,6 +290,7 @@ __all__ = [
     "TrainClientRequest",
     "TrainedFile",
     "TrainedModel",
+    "TrainingDefaults",
     "TrainingInput",
     "TrainingOutcome",
     "TrainingRecord",

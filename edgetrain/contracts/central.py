@@ -7,6 +7,7 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, Sha256
 from edgetrain.contracts.records import GoldenTest
+from edgetrain.contracts.tasks import TrainingDefaults
 
 #: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of CreateTrainingJob).
 JOB_METRICS: Final = {
@@ -62,7 +63,7 @@ class TrainedModel(Contract):
 
 
 class TrainingInput(Contract):
-    """The input of a central training. Only `task` is required."""
+    """The input of a central training. Only `task` is required. A task may have its own defaults (`TrainingDefaults`)."""
 
     task: Identifier
     model: Identifier | None = Field(default=None, description="The task's model to train (default: the first).")
@@ -72,9 +73,17 @@ class TrainingInput(Contract):
     )
     learning_rate: float = Field(default=0.002, gt=0, le=10)
     patience: int = Field(
-        default=8, ge=1, le=10_000, description="Stop after this many epochs without a better validation loss."
+        default=8,
+        ge=0,
+        le=10_000,
+        description="Stop after this many epochs without a better validation loss. 0: train all epochs, and keep the last.",
     )
     mirror: bool = Field(default=False, description="Also train on horizontally flipped pictures.")
+    tune_backbone: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="Also train the model's frozen layers, at a lower learning rate.",
+    )
     seed: int = Field(default=7, ge=0, lt=2**31)
     instance_type: str | None = Field(
         default=None,
@@ -111,7 +120,10 @@ class TrainingRequest(Contract):
 
 
 class TrainingRecord(Contract):
-    """`training.json`: the input with all defaults filled in, and the exact versions that the training uses."""
+    """`training.json`: the input with all defaults filled in, and the exact versions that the training uses.
+
+    `defaults` are the task's own, and `archive_key` names the parts of the task that the job gets from ModelsBucket.
+    """
 
     training_id: Identifier
     task: Identifier
@@ -121,6 +133,10 @@ class TrainingRecord(Contract):
     execution_arn: str
     created_at: str
     code_version: str
+    defaults: TrainingDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
+    archive_key: str | None = Field(default=None, exclude_if=lambda key: key is None)
+    #: The model for which a detector's pictures were imported.
+    model: str | None = Field(default=None, exclude_if=lambda model: model is None)
 
 
 class StartedTraining(Contract):

@@ -58,6 +58,9 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("mean_absolute_error mean_squared_error root_mean_squared_error", is_error=True),
     **_titled("mean_absolute_percentage_error mean_squared_logarithmic_error", is_error=True),
 }
+CONSTANT_AP50: Final = "constant_ap50"
+#: Scores that a model is compared with. They are stored among its metrics.
+BASELINES: Final = {CONSTANT_AP50: Metric("AP50 of a constant box", is_share=True)}
 #: Keras's short names of some.
 SHORT_METRICS: Final = {
     "acc": "accuracy",
@@ -90,4 +93,4 @@ def find_metric(name: str) -> Metric | None:
 
 def metric_of(name: str) -> Metric:
     """Return the metric of this name. One that is stored and not known here is a score."""
-    return find_metric(name) or Metric(name.replace("_", " ").capitalize())
+    return find_metric(name) or BASELINES.get(name) or Metric(name.replace("_", " ").capitalize())

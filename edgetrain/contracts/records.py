@@ -9,7 +9,7 @@ from edgetrain.contracts.base import Contract, FileEntry, Identifier, RoundNumbe
 from edgetrain.contracts.masks import MaskedBytes, Masks
 from edgetrain.contracts.privacy import RoundPrivacy, SpentPrivacy
 from edgetrain.contracts.run_input import RunInput
-from edgetrain.contracts.tasks import ClientData, ClientSettings
+from edgetrain.contracts.tasks import ClientData, ClientSettings, RunDefaults
 from edgetrain.errors import UpdateRefused
 
 REFUSAL_CHARACTERS: Final = 1000
@@ -57,7 +57,7 @@ class RunRecord(Contract):
     """`run.json`: the run's input with all defaults filled in, and the exact versions that the run uses.
 
     `clients` is the number of clients in the data, which earlier versions did not write. `masks` is set with secure aggregation, and
-    `parameters`, the size of the model, if the run is also private.
+    `parameters`, the size of the model, if the run is also private. `defaults` are the task's own, with which the input was filled in.
     """
 
     run_id: Identifier
@@ -74,6 +74,7 @@ class RunRecord(Contract):
     clients: int | None = None
     masks: Masks | None = Field(default=None, exclude_if=lambda masks: masks is None)
     parameters: int | None = Field(default=None, exclude_if=lambda parameters: parameters is None)
+    defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
 
 
 class ModelPointer(Contract):
@@ -287,7 +288,7 @@ class EvaluatedRound(Contract):
     """`evaluated.json`: the closed round with its metrics on the test set, and on clients' own test data.
 
     `cost` is set if the run has a budget, and `statistics` if clients keep theirs: those of the test set, with which the
-    model was measured and is published.
+    model was measured and is published. `min_score` is a detector's best score threshold on the validation pictures.
     """
 
     closed: ClosedRound
@@ -297,6 +298,7 @@ class EvaluatedRound(Contract):
     spread: dict[str, MetricSpread] = Field(default_factory=dict)
     cost: RoundCost | None = None
     statistics: ModelPointer | None = Field(default=None, exclude_if=lambda pointer: pointer is None)
+    min_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
 
 
 class GoldenTest(Contract):

@@ -8,7 +8,15 @@ from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, Sha256
 from edgetrain.contracts.metrics import find_metric, metric_of
 from edgetrain.contracts.privacy import ADAPTIVE, PrivacySettings
-from edgetrain.contracts.tasks import ClientSettings, NormStatistics, OptimizerName, Schedule
+from edgetrain.contracts.tasks import (
+    ClientSettings,
+    DataIndex,
+    NormStatistics,
+    OptimizerName,
+    RunDefaults,
+    Schedule,
+    TaskSpec,
+)
 
 #: The user pool's group of people who may start and stop runs through the API.
 ADMINS: Final = "admins"
@@ -128,6 +136,8 @@ class ClientOverrides(Contract):
     schedule: Schedule | None = None
     proximal_mu: float | None = Field(default=None, ge=0, le=100)
     clip_norm: float | None = Field(default=None, gt=0, le=1e9)
+    mirror: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
+    shared_moments: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
 
     @model_validator(mode="after")
     def _one_length(self) -> Self:
@@ -305,11 +315,47 @@ class RunInput(Contract):
         object.__setattr__(self, "norm_statistics", "local")
         return self
 
-    def fitted_to(self, clients: int | None) -> Self:
-        """Return the input with at most this many clients in a round, unless its author gave a number."""
-        if clients is None or self.cohort is not None or "clients_per_round" in self.model_fields_set:
-            return self
-        return self.model_copy(update={"clients_per_round": min(self.clients_per_round, clients)})
+    @model_validator(mode="after")
+    def _may_share_moments(self) -> Self:
+        if self.client.shared_moments and self.against_moments is not None:
+            raise ValueError(f"client.shared_moments is true: expected false, or nothing, {self.against_moments}")
+        return self
+
+    @property
+    def against_moments(self) -> str | None:
+        """Return why the clients of this run cannot share Adam's second moments, or None if they can."""
+        reasons = {
+            "in a run with privacy, whose clipping and noise are calculated for the weights": self.privacy is not None,
+            "with secure_aggregation, whose numbers have too few digits for moments": self.secure_aggregation,
+            f"with {self.strategy.name}, which compares weights": self.strategy.is_robust,
+            "with max_update_norm, which limits the change of the weights": self.max_update_norm is not None,
+            "with norm_statistics 'local', where clients send no statistics": self.norm_statistics == "local",
+        }
+        return next((reason for reason, applies in reasons.items() if applies), None)
+
+    def client_settings(self, of_task: ClientSettings) -> ClientSettings:
+        """Return the settings of the run's clients. A task's `shared_moments` apply only with Adam, and where the run allows them."""
+        settings = self.client.over(of_task)
+        is_possible = settings.optimizer == "adam" and self.against_moments is None
+        return settings if is_possible else settings.model_copy(update={"shared_moments": False})
+
+    def fitted_to(self, clients: int | None, defaults: RunDefaults | None = None) -> Self:
+        """Return the input with at most this many clients in a round and the task's own defaults, in the fields that were not given."""
+        given, fitted = self.model_fields_set, dict[str, Any]()
+        if clients is not None and self.cohort is None and "clients_per_round" not in given:
+            fitted["clients_per_round"] = min(self.clients_per_round, clients)
+        if defaults is not None and "rounds" not in given and self.cohorts is None:
+            fitted["rounds"] = defaults.rounds
+        if defaults is not None and defaults.momentum is not None and "name" not in self.strategy.model_fields_set:
+            fitted["strategy"] = self.strategy.model_copy(update={"name": "fedavgm", "momentum": defaults.momentum})
+        return self.model_copy(update=fitted)
+
+    def defaults_for(self, spec: TaskSpec, index: DataIndex) -> RunDefaults | None:
+        """Return the task's own defaults for this run on these data, if it has any."""
+        if spec.run_defaults is None:
+            return None
+        per_round = self.fitted_to(len(index.clients)).clients_per_round
+        return spec.run_defaults.for_cohorts([client.num_examples for client in index.clients], per_round)
 
     @property
     def functions(self) -> int:

@@ -1,19 +1,22 @@
 """Tasks, their training programs, and the data that clients train on."""
 
-from typing import Annotated, Any, Final, Literal, Self
+from collections.abc import Sequence
+from typing import Annotated, Any, Final, Literal, Self, TypeVar
 
-from pydantic import AfterValidator, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
+from pydantic import AfterValidator, BaseModel, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, find_metric
 from edgetrain.contracts.plans import PlanStep
 
+Settings = TypeVar("Settings", bound=BaseModel)
+
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
 #: or objects in a picture.
 Kind = Literal["classification", "multilabel", "regression", "detection"]
-#: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, `centres` (for detectors,
-#: `edgetrain.tasks.lowering.centres`), or `own` for a function that the task defines.
+#: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, `centres` or `regions`
+#: (for detectors, `edgetrain.tasks.lowering.centres` and `regions`), or `own` for a function that the task defines.
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
 
 
@@ -26,8 +29,10 @@ def _known(metric: str) -> str:
 #: Metrics of a model in addition to its loss (`edgetrain.contracts.metrics`).
 MetricName = Annotated[str, AfterValidator(_known)]
 
-#: The optimiser of a client. `adam` starts anew in each round, because clients keep no state between rounds.
+#: The optimiser of a client. Clients keep no state, so `adam` starts anew in each round, except for `shared_moments`.
 OptimizerName = Literal["sgd", "adam"]
+#: Prefix of the tensors with Adam's second moments (`edgetrain.federated.moments`). No name of a weight has an empty part.
+MOMENTS: Final = "adam//"
 
 #: Either a round averages the clients' moving means and variances, or clients keep them (`edgetrain.runtime.norm_statistics`).
 NormStatistics = Literal["average", "local"]
@@ -56,6 +61,7 @@ class Schedule(Contract):
     final: float | None = Field(default=None, ge=0, le=1)
     gamma: float | None = Field(default=None, gt=0, le=1)
     every: int | None = Field(default=None, ge=1, le=limits.MAX_ROUNDS)
+    warm_up: int | None = Field(default=None, ge=1, le=limits.MAX_ROUNDS, exclude_if=lambda rounds: rounds is None)
 
     @model_validator(mode="after")
     def _fits_its_name(self) -> Self:
@@ -90,6 +96,48 @@ class ClientSettings(Contract):
     clip_norm: float | None = Field(
         default=None, gt=0, le=1e9, description="Maximum norm of a step's gradient over all tensors."
     )
+    mirror: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="For detectors: flip half of the pictures horizontally.",
+    )
+    shared_moments: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="Adam's second moments are further tensors of the global model and of an update.",
+    )
+
+
+class RunDefaults(Contract):
+    """A task's own defaults for a run: the number of rounds, and FedAvgM with at most this `momentum` instead of FedAvg."""
+
+    rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
+    momentum: float | None = Field(default=None, ge=0, lt=1)
+
+    def for_cohorts(self, sizes: Sequence[int], per_round: int) -> Self:
+        """Return the defaults for rounds with `per_round` of the clients that have these numbers of examples.
+
+        Momentum m makes steps 1 / (1 - m) times as long. That is safe only as far as the mean of k clients has less noise than a single
+        client, by a factor of sqrt(k). Unequal clients count as fewer: k is Kish's effective sample size.
+        """
+        if self.momentum is None:
+            return self
+        counted = max(1.0, per_round * sum(sizes) ** 2 / (len(sizes) * sum(size * size for size in sizes)))
+        return self.model_copy(update={"momentum": min(self.momentum, round(1 - counted**-0.5, 2))})
+
+
+class TrainingDefaults(Contract):
+    """A task's own defaults for these fields of a central training's input."""
+
+    epochs: int = Field(ge=1, le=10_000)
+    batch_size: int = Field(ge=1, le=65_536)
+    learning_rate: float = Field(gt=0, le=10)
+    patience: int = Field(ge=0, le=10_000)
+    mirror: bool = False
+
+    def fill(self, settings: Settings) -> Settings:
+        """Return a training's input or hyperparameters with these values in the fields that were not given."""
+        return settings.model_copy(update=self.model_dump(exclude=settings.model_fields_set))
 
 
 class FrozenWeight(Contract):
@@ -136,6 +184,8 @@ class TaskSpec(Contract):
     features: TensorSpec | None = Field(default=None, exclude_if=lambda tensor: tensor is None)
     constants: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
     plan: tuple[PlanStep, ...] = Field(default=(), exclude_if=lambda steps: not steps)
+    run_defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
+    training_defaults: TrainingDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
 
     @model_validator(mode="before")
     @classmethod
@@ -172,6 +222,15 @@ class TaskSpec(Contract):
         """Return the tensor that a training step gets for an example."""
         return self.features or self.x
 
+    def exchanged(self, settings: ClientSettings) -> Self:
+        """Return the spec of the global models and updates of a run with these settings: shared moments are further statistics."""
+        if not settings.shared_moments:
+            return self
+        learned = (tensor for tensor in self.weights if tensor.name not in self.statistics)
+        moments = tuple(TensorSpec(name=MOMENTS + tensor.name, shape=tensor.shape) for tensor in learned)
+        statistics = (*self.statistics, *(tensor.name for tensor in moments))
+        return self.model_copy(update={"weights": self.weights + moments, "statistics": statistics})
+
 
 class ProgramPointer(Contract):
     """The current build of a task's program (`programs/<task>/current.json`).
@@ -197,7 +256,7 @@ class ClientData(Contract):
 
 
 class PictureData(Contract):
-    """Original pictures for central training: each of the two parts as a COCO file and as the manifest of a SageMaker channel.
+    """Original pictures for central training: each part as a COCO file and as the manifest of a SageMaker channel.
 
     A manifest lists the part's COCO file and all its pictures, whose keys share a prefix.
     """
@@ -206,6 +265,8 @@ class PictureData(Contract):
     train_manifest: FileEntry
     test: FileEntry
     test_manifest: FileEntry
+    validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
+    validation_manifest: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
 
 
 class Encoding(Contract):
@@ -227,7 +288,8 @@ class DataIndex(Contract):
     If the data came with their owners, `client_tests` are the test sets of the single clients, and `test` is a sample of them. `labels` are
     the data's own, if they define any. `examples_per_label` counts the training examples in the order of `encoding.labels`; for a detector
     it counts objects, not pictures. `notes` describe what the reader left out, and `columns` are the names of an example's numbers in
-    tables. Data sets of earlier versions have none of the four.
+    tables. Data sets of earlier versions have none of the four. `validation` are a detector's pictures for choosing its score threshold,
+    on which no client trains.
     """
 
     task: Identifier
@@ -243,6 +305,8 @@ class DataIndex(Contract):
     examples_per_label: tuple[int, ...] = ()
     notes: tuple[str, ...] = ()
     columns: tuple[str, ...] = ()
+    validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
+    validation_examples: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
 
 
 class DatasetPointer(Contract):

@@ -10,6 +10,7 @@ from typing import Any, ClassVar, Final, overload
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.datasets.boxes import Box, objects_of
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.remarks import Remarks
@@ -21,6 +22,9 @@ from edgetrain.tasks.base import Task
 #: Pictures that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4
 BEYOND: Final = "Skipped all objects of an image except the {most} largest"
+#: The kind of generated pictures, and the field of a description that has the model's name.
+GENERATED: Final = "generated"
+MODEL: Final = "model"
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,6 +45,9 @@ class AnnotatedPicture:
     where: str
     read: Callable[[], bytes]
     validation: bool = False
+
+
+Pictures = list[AnnotatedPicture]
 
 
 class PictureCollection(ABC):
@@ -78,56 +85,89 @@ class PictureCollection(ABC):
 class PictureSource(ClientSource):
     """The training data of a federation, made from a collection: each picture is scaled to the task's input, as bytes, with its objects.
 
-    If a picture has more objects than the task allows, the largest are kept. `hold_out` chooses the test pictures unless the collection
-    does.
+    If a picture has more objects than the task allows, the largest are kept. `hold_out` chooses the test pictures, and its seed the
+    validation pictures, unless the collection does. With `is_whole` no validation pictures are drawn, and a client may have any size.
     """
 
-    def __init__(self, task: Task, collection: PictureCollection, hold_out: HoldOut) -> None:
+    def __init__(self, task: Task, collection: PictureCollection, hold_out: HoldOut, *, is_whole: bool = False) -> None:
         if task.kind != "detection":
             raise UsageError(f"task {task.name} is not a detector: only detectors can use images with boxes")
         self.kind = collection.kind  # type: ignore[misc]  # of this source, and not of its class
         self.labels = collection.labels
-        self._task, self._collection = task, collection
+        self._task, self._collection, self._is_whole = task, collection, is_whole
         self._hold_out = replace(hold_out, clients=len(collection.clients()))
-        self._most = task.y[0].shape[0]
+        self._named: dict[str, str] = {}
         self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="pictures")
 
+    def fit(self, task: Task, model: str | None = None) -> Task:
+        """See `ClientSource`. The task gets room for the objects of the fullest picture, and by default its model for such pictures."""
+        usual = task.model_for(is_generated=self.kind == GENERATED)
+        self._named = {} if model is None or usual is None else {MODEL: model}
+        self._task = super().fit(task, model or usual).with_objects(self._collection.most_objects)
+        return self._task
+
     def description(self) -> Mapping[str, Any]:
-        """Return the collection's description, and how test pictures are chosen."""
-        return {**self._collection.description(), "hold_out": asdict(self._hold_out), "labels": self.labels}
+        """Return the collection's description, how test and validation pictures are chosen, and the model if it was chosen by name."""
+        drawn = {"validation_share": self._validation_share} if self._validation_share else {}
+        chosen = {"hold_out": asdict(self._hold_out), **drawn, **self._named}
+        return {**self._collection.description(), **chosen, "labels": self.labels}
 
     def __len__(self) -> int:
-        """Return the number of parts: a training and a test part for each client."""
-        return 2 * len(self._collection.clients())
+        """Return the largest number of parts: a training and a test part for each client, and one for validation if there are any."""
+        return (3 if self._collection.has_validation or self._validation_share else 2) * len(self._collection.clients())
 
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client. Pictures are decoded when a part's `x` is read."""
-        remarks, has_pictures = Remarks(), False
+        remarks, most, trained = Remarks(), self._task.y[0].shape[0], 0
+        has_pictures = False
         for client, group in groupby(self._collection, key=lambda picture: picture.client):
             pictures, has_pictures = list(group), True
             for picture in pictures:
-                if len(picture.boxes) > self._most:
-                    remarks.add(BEYOND.format(most=self._most), picture.name, len(picture.boxes) - self._most)
-            drawn = self._hold_out.rows(client, len(pictures))
-            held_out = [
-                drew if picture.held_out is None else picture.held_out
-                for picture, drew in zip(pictures, drawn.tolist(), strict=True)
-            ]
-            for part in (False, True):
-                chosen = [picture for picture, out in zip(pictures, held_out, strict=True) if out == part]
-                if chosen:
-                    yield ClientPart(
-                        client,
-                        part,
-                        _Resized(chosen, self._task.x.shape, self._pool),
-                        np.stack(
-                            [objects_of(picture.boxes, picture.width, picture.height, self._most) for picture in chosen]
-                        ),
-                        _Files(chosen),
-                    )
+                if len(picture.boxes) > most:
+                    remarks.add(BEYOND.format(most=most), picture.name, len(picture.boxes) - most)
+            training, validation, test = self._divided(client, pictures, trained)
+            trained += len(training) + len(validation)
+            self._check_size(client, len(training))
+            for chosen in filter(None, (training, validation, test)):
+                objects = np.stack(
+                    [objects_of(picture.boxes, picture.width, picture.height, most) for picture in chosen]
+                )
+                scaled = _Resized(chosen, self._task.x.shape, self._pool)
+                yield ClientPart(client, chosen is test, scaled, objects, _Files(chosen), chosen is validation)
         self.notes = [*self._collection.notes, *remarks.sentences()]
         if not has_pictures:
             raise DataFileInvalid(f"no image is usable for training. {'; '.join(self.notes)}")
+
+    @property
+    def _validation_share(self) -> float:
+        return 0.0 if self._is_whole or self._collection.has_validation else self._task.validation_share
+
+    def _divided(
+        self, client: str, pictures: Sequence[AnnotatedPicture], before: int
+    ) -> tuple[Pictures, Pictures, Pictures]:
+        """Return a client's training, validation and test pictures. Earlier clients had `before` pictures of the first two kinds.
+
+        The validation pictures are counted over all clients, so that many small clients together give only the task's share.
+        """
+        drawn = self._hold_out.rows(client, len(pictures)).tolist()
+        training, validation, test = Pictures(), Pictures(), Pictures()
+        for picture, drew in zip(pictures, drawn, strict=True):
+            is_test = drew if picture.held_out is None else picture.held_out
+            (validation if picture.validation else test if is_test else training).append(picture)
+        due = round(self._validation_share * (before + len(training))) - round(self._validation_share * before)
+        rng = np.random.default_rng([self._hold_out.seed, 1, int.from_bytes(client.encode())])
+        chosen = set(rng.permutation(len(training))[: min(due, len(training) - 1)].tolist())
+        validation += [training[place] for place in sorted(chosen)]
+        return [picture for place, picture in enumerate(training) if place not in chosen], validation, test
+
+    def _check_size(self, client: str, pictures: int) -> None:
+        """Refuse a client whose scaled pictures do not fit into a function's memory."""
+        most = limits.CLIENT_PICTURES_BYTES // self._task.x.size
+        if pictures > most and not self._is_whole:
+            raise DataFileInvalid(
+                f"client {client} has {pictures:,} training images: expected at most {most:,} for this model; "
+                "split them over more clients with --clients"
+            )
 
 
 class _Resized:

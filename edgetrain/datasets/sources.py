@@ -10,6 +10,7 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.errors import DataFileInvalid
+from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import checked_examples as checked_examples
 
 #: Raised with every change after which a reader returns other examples for the same files: they are then stored as a new data set.
@@ -48,7 +49,8 @@ class Rows(Protocol):
 class ClientPart:
     """Some of one client's examples: `x` [n, ...] and `y` [n, ...], in the task's format. `held_out`: they are for testing.
 
-    `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too.
+    `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too. `validation`: they are a detector's
+    validation pictures, for neither training nor testing.
     """
 
     client: str
@@ -56,6 +58,7 @@ class ClientPart:
     x: Rows
     y: npt.NDArray[Any]
     pictures: Sequence[PictureFile] = ()
+    validation: bool = False
 
 
 class ClientSource(ABC):
@@ -72,6 +75,11 @@ class ClientSource(ABC):
     #: The columns of the task's previous data: published models expect the numbers in this order.
     earlier_columns: tuple[str, ...] = ()
 
+    def fit(self, task: Task, model: str | None = None) -> Task:
+        """Return the task as these data and the chosen model define it. From now on the parts have this task's format."""
+        task = task if model is None else task.with_model(model)
+        return task.with_labels(self.labels) if self.labels else task
+
     @abstractmethod
     def description(self) -> Mapping[str, Any]:
         """Return everything that determines the parts, as JSON: files by hash, a generator by its settings and version."""
@@ -82,7 +90,7 @@ class ClientSource(ABC):
 
     @abstractmethod
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield the parts; a client has at most one training and one test part.
+        """Yield the parts; a client has at most one training, one validation and one test part.
 
         Raises:
             DataFileInvalid: the content does not match the layout.

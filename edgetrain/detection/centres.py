@@ -21,12 +21,14 @@ BOX_NUMBERS: Final = 4
 OBJECT_SIZE: Final = 0.25
 #: The logit assigned to a cell that is not a centre.
 NO_CENTRE: Final = -30.0
+#: The score threshold of a detector for which none was chosen on validation pictures.
+MIN_SCORE: Final = 0.3
 BOXES: Final = "boxes"
 LOGITS: Final = "logits"
 
 
-def detector_of(spec: TaskSpec, cells: int) -> DetectorSpec:
-    """Return the `detector.json` of a task whose network has a map of `cells` cells in total."""
+def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> DetectorSpec:
+    """Return the `detector.json` of a task whose network has a map of `cells` x `cells` cells."""
     height, width, _ = spec.x.shape
     return DetectorSpec(
         task=spec.task,
@@ -48,7 +50,7 @@ def detector_of(spec: TaskSpec, cells: int) -> DetectorSpec:
                 interpolated_aspect_ratio=0.0,
             ),
         ),
-        min_score=0.3,
+        min_score=min_score,
         iou=0.5,
         max_detections=100,
     )
@@ -65,3 +67,10 @@ def read_answer(answer: npt.NDArray[np.float32]) -> dict[str, npt.NDArray[Any]]:
     highest = np.max([padded[i : i + height, j : j + width] for i in range(3) for j in range(3)], axis=0)
     centres = np.where(logits >= highest, logits, np.float32(NO_CENTRE))
     return {BOXES: boxes.reshape(-1, BOX_NUMBERS), LOGITS: centres.reshape(-1, classes)}
+
+
+def with_mirrored(objects: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
+    """Return the objects [pictures, most, 6], followed by those of the same pictures flipped horizontally."""
+    mirrored = objects.copy()
+    mirrored[..., [1, 3]] = 1 - objects[..., [3, 1]]
+    return np.concatenate([objects, mirrored])

@@ -8,6 +8,8 @@ use R + 1 instead of r.
     exponential    G^(r - 1)                                     G is `gamma`
     step           G^floor((r - 1) / E)                          E is `every`, in rounds
 
+With `warm_up` W, each is also multiplied by min(1, r / W).
+
 Cosine: Loshchilov and Hutter, "SGDR: Stochastic Gradient Descent with Warm Restarts" (ICLR 2017), equation 5, without restarts.
 
 A cosine may differ in its last bit between two machines. Therefore SelectClients computes a round's rates once and writes them
@@ -21,8 +23,12 @@ from edgetrain.contracts import Cohort, RunRecord, Schedule
 
 def factor(schedule: Schedule | None, round_number: int, rounds: int) -> float:
     """Return the factor of the rate in round `round_number` (1 to `rounds`); 1 without a schedule."""
-    if schedule is None or schedule.name == "constant":
+    if schedule is None:
         return 1.0
+    return min(1.0, round_number / (schedule.warm_up or 1)) * _decay(schedule, round_number, rounds)
+
+
+def _decay(schedule: Schedule, round_number: int, rounds: int) -> float:
     done = min(round_number - 1, rounds)
     final, gamma, every = schedule.final or 0.0, schedule.gamma or 1.0, schedule.every or 1
     if schedule.name == "cosine":

@@ -101,8 +101,8 @@ class _Counts:
 def cost_of(facts: RunFacts) -> Cost:
     """Estimate the cost of a run's closed rounds, with its beginning and end."""
     return Cost(
-        lines_of(facts.rounds, facts.record.input, facts.spec.model_bytes),
-        kept_bytes(facts.rounds, facts.spec.model_bytes),
+        lines_of(facts.rounds, facts.record.input, facts.model_bytes),
+        kept_bytes(facts.rounds, facts.model_bytes),
     )
 
 

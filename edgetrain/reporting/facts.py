@@ -82,6 +82,11 @@ class RunFacts:
         return self.record.run_id
 
     @property
+    def model_bytes(self) -> int:
+        """Return the size of the numbers in a global model or an update."""
+        return self.spec.exchanged(self.record.client).model_bytes
+
+    @property
     def is_generated(self) -> bool:
         """Return whether the training data were generated."""
         return self.data.source.get("kind") == "generated"

@@ -5,7 +5,8 @@ import shlex
 from collections.abc import Mapping
 from typing import Any, Final
 
-from edgetrain.contracts import DataIndex, RunInput
+from edgetrain.contracts import DataIndex, RunDefaults, RunInput
+from edgetrain.federated.data_and_program import import_command
 from edgetrain.reporting.numbers import exact
 
 #: Field of a run's input -> option of `edgetrain federate`. Fields without an option are passed with `--input`.
@@ -36,11 +37,12 @@ OPTIONS: Final = {
 ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
 
 
-def federate_command(run_input: RunInput) -> str:
-    """Return the command that starts a run with exactly this input."""
+def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -> str:
+    """Return the command that starts a run with exactly this input. `defaults` are the task's own."""
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task).model_dump(mode="json", exclude_none=True))
-    typed = {name: value for name, value in wanted.items() if name in ALWAYS or usual.get(name) != value}
+    always = ALWAYS if defaults is None else (*ALWAYS, "strategy.name")
+    typed = {name: value for name, value in wanted.items() if name in always or usual.get(name) != value}
     words, rest = ["edgetrain", "federate"], {}
     for name, value in typed.items():
         if name in OPTIONS:
@@ -66,10 +68,8 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
         held = source.get("hold_out") or {}
         words += ["--generate-writers", str(source.get("writers")), "--seed", str(source.get("seed"))]
         words += ["--test-share", str(held.get("share"))] if "share" in held else []
-    elif kind == "coco":
-        words += ["--coco", "FILE", "--images", "DIR"]
     elif isinstance(kind, str):
-        words += [f"--{kind.lower()}", "DIR"]
+        words = shlex.split(import_command(data.task, source))
     elif "split" in source:
         for name in ("clients", "alpha", "seed"):
             words += [f"--{name}", str(source.get(name))]

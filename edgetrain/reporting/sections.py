@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from edgetrain.contracts import MetricSpread, Refusal, metric_of
+from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.reporting import numbers
 from edgetrain.reporting.bars import MOST_BARS, Bars, draw_bars
 from edgetrain.reporting.charts import Band, Chart, Line, draw, thinned
@@ -26,7 +27,11 @@ def learning(facts: RunFacts) -> Markup:
     """Build the section with the global model's metrics after each round, and the clients' own losses."""
     rounds = facts.rounds
     metrics = [name for name in numbers.metrics_in(round_.metrics for round_ in rounds) if name != "loss"]
-    charts = [draw(_metric_chart(name, rounds), f"chart-{index}") for index, name in enumerate(metrics)]
+    charts = [
+        draw(_metric_chart(name, rounds), f"chart-{index}")
+        for index, name in enumerate(metrics)
+        if name != CONSTANT_AP50
+    ]
     charts.append(draw(_loss_chart(rounds), "chart-loss"))
     columns = ["round", *metrics, "loss", "training loss", "clients", "refused", "examples", "rate", "seconds"]
     return section(
@@ -58,11 +63,14 @@ def _learned(facts: RunFacts) -> str:
 
 
 def _metric_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
-    points = [(round_.number, round_.metrics[name]) for round_ in rounds if name in round_.metrics]
+    points, constant = (
+        [(round_.number, round_.metrics[of]) for round_ in rounds if of in round_.metrics]
+        for of in (name, CONSTANT_AP50)
+    )
     return Chart(
         title=metric_of(name).title,
         description=f"{name} of the global model on the test set after each round. {_course(points, name)}",
-        lines=[Line("test set", points)],
+        lines=[Line("test set", points), *([Line("constant box", constant)] if constant and name == "ap50" else [])],
         percent=metric_of(name).is_share,
     )
 

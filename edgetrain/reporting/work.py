@@ -20,7 +20,7 @@ def steps(facts: RunFacts) -> Markup:
     columns = ["step", "median", "all rounds", "read", "written"]
     rounds = facts.rounds
     tested = facts.data.test.size
-    a_model, a_sum = facts.spec.model_bytes, 2 * facts.spec.model_bytes
+    a_model, a_sum = facts.model_bytes, 2 * facts.model_bytes
     updates = bytes_out_of_clients(rounds)
     sums = sum(round_.tiles for round_ in rounds) * a_sum
     states = sum(round_.state_arrays for round_ in rounds) * a_sum
@@ -224,7 +224,10 @@ def again(facts: RunFacts) -> Markup:
         element("p", f"With edgetrain {record.code_version}, in a cloud without this run:"),
         [
             command(arguments)
-            for arguments in (*import_commands(facts.data, facts.spec.model), federate_command(record.input))
+            for arguments in (
+                *import_commands(facts.data, facts.spec.model),
+                federate_command(record.input, record.defaults),
+            )
         ],
         element(
             "p",

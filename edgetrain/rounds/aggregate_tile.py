@@ -23,7 +23,7 @@ from edgetrain.federated.combining import combine_updates
 from edgetrain.federated.norm_limits import norm_limit
 from edgetrain.federated.strategies import get_rule
 from edgetrain.masking.summing import sum_masked
-from edgetrain.rounds.shared import RoundStores, read_spec
+from edgetrain.rounds.shared import RoundStores, read_exchanged
 from edgetrain.stores.base import ObjectStore, Written, read_record, write_record
 from edgetrain.stores.run_history import read_run_record
 
@@ -54,7 +54,7 @@ def _aggregate(stores: RoundStores, request: AggregateTileRequest) -> TileResult
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed = read_record(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
     tile = _tile_of(sealed, request.tile)
-    spec = read_spec(stores, run.task, run.program_id)
+    spec = read_exchanged(stores, run)
     receipts = sealed.accepted[tile.start : tile.stop]
     stores.measures.add("AggregateTileBytes", sum(receipt.size for receipt in receipts))
     key = keys.combined_range if run.input.strategy.is_robust else keys.partial_sum

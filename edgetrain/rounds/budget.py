@@ -4,7 +4,7 @@ from edgetrain import keys
 from edgetrain.contracts import ClosedRound, EvaluatedRound, RoundCost, RunRecord, SealedRound
 from edgetrain.reporting.costs import dollars_of_round
 from edgetrain.reporting.facts import CountedRound
-from edgetrain.rounds.shared import RoundStores, read_spec
+from edgetrain.rounds.shared import RoundStores, read_exchanged
 from edgetrain.stores.base import read_record
 
 
@@ -29,5 +29,5 @@ def cost_of_round(stores: RoundStores, run: RunRecord, closed: ClosedRound, eval
     if closed.round > 1:
         last = read_record(stores.runs, keys.evaluated_round(run.run_id, closed.round - 1), EvaluatedRound)
         before = 0.0 if last.cost is None else last.cost.run_dollars
-    dollars = dollars_of_round(work, run.input, read_spec(stores, run.task, run.program_id).model_bytes)
+    dollars = dollars_of_round(work, run.input, read_exchanged(stores, run).model_bytes)
     return RoundCost(round_dollars=dollars, run_dollars=before + dollars)

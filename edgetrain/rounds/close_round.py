@@ -32,7 +32,7 @@ from edgetrain.federated.schedules import server_rate
 from edgetrain.federated.strategies import get_strategy, state_names
 from edgetrain.rounds.masked_rounds import fetch_masks, without_masks
 from edgetrain.rounds.private_round import Seeds, given_away, noise_of, secret_of, weight_of
-from edgetrain.rounds.shared import Clock, RoundStores, read_spec, require_quorum
+from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged, require_quorum
 from edgetrain.stores.base import ObjectWriter, open_verified, read_digested, read_record, write_record
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.stores.strategy_code import read_strategy_code
@@ -80,7 +80,7 @@ def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, cloc
     ]
     accepted, refused = counted(sealed, results)
     require_quorum(len(accepted), refused, run.input.quorum_of(len(cohort.clients)), request.round)
-    spec = read_spec(stores, run.task, run.program_id)
+    spec = read_exchanged(stores, run)
     masks = fetch_masks(stores, run, cohort, sealed, accepted, spec)
     secret = secret_of(stores.runs, seeds, cohort)
     following, state = _next_model(stores, run, cohort, spec, results, masks, last, secret)

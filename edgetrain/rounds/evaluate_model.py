@@ -18,13 +18,15 @@ from edgetrain.contracts import (
     RunPosition,
     RunRecord,
 )
+from edgetrain.detection.baselines import constant_metrics
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import hand_over, sampling, weights
 from edgetrain.federated.bounds import kept_by_clients
+from edgetrain.federated.moments import without_moments
 from edgetrain.rounds.budget import cost_of_round
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, position, read_run_index
 from edgetrain.rounds.train_client import Programs
-from edgetrain.runtime.evaluation import evaluate, spread_of
+from edgetrain.runtime.evaluation import evaluate, spread_of, threshold_of
 from edgetrain.runtime.norm_statistics import with_statistics_of
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.stores.base import ObjectStore, read_record, read_verified, write_record
@@ -60,13 +62,16 @@ def evaluate_model(
         closed = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound)
         index = read_run_index(stores, run)
         program = programs.get(stores, run.task, run.program_id)
-        model = weights.decode(read_verified(stores.runs, closed.next.key, closed.next.sha256))
+        model = without_moments(weights.decode(read_verified(stores.runs, closed.next.key, closed.next.sha256)))
         clients = _on_clients(sessions, program, run, index, model)
         examples = _examples(stores.data, program, index.test.key, index.test.sha256)
         statistics = _keep_statistics(stores.runs, run, request.round, program, _adapted(run, program, model, examples))
         if statistics is not None:
             model |= weights.decode(read_verified(stores.runs, statistics.key, statistics.sha256))
-        metrics, evaluated_at = evaluate(program, model, *examples), clock()
+        metrics = evaluate(program, model, *examples)
+        if program.spec.kind == "detection":
+            metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
+        min_score, evaluated_at = _min_score(stores.data, program, run, index, model), clock()
         evaluated = EvaluatedRound(
             closed=closed,
             metrics=metrics,
@@ -75,6 +80,7 @@ def evaluate_model(
             spread=spread_of(clients),
             cost=None if run.input.budget_dollars is None else cost_of_round(stores, run, closed, evaluated_at),
             statistics=statistics,
+            min_score=min_score,
         )
         write_record(stores.runs, key, evaluated)
         stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - closed.started_at)
@@ -102,6 +108,16 @@ def _on_clients(
         ClientEvaluation(client=member.client, examples=member.num_examples, metrics=measured(member))
         for member in sample
     )
+
+
+def _min_score(
+    data: ObjectStore, program: TrainingProgram, run: RunRecord, index: DataIndex, model: Model
+) -> float | None:
+    """Choose a detector's score threshold on the validation pictures, if there are any. A private run does not: no noise hides them."""
+    if index.validation is None or run.input.privacy is not None:
+        return None
+    x, y = _examples(data, program, index.validation.key, index.validation.sha256)
+    return threshold_of(program.spec, program.infer(model, x), y[program.spec.y[0].name])
 
 
 def _examples(data: ObjectStore, program: TrainingProgram, key: str, sha256: str) -> Examples:

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 
 from edgetrain import keys
 from edgetrain.contracts import (
+    DetectorSpec,
     EvaluatedRound,
     FileEntry,
     Manifest,
@@ -14,6 +15,7 @@ from edgetrain.contracts import (
     RunRecord,
     TaskSpec,
 )
+from edgetrain.federated.moments import without_moments
 from edgetrain.federated.templates import frozen_with
 from edgetrain.federated.weights import decode, encode
 from edgetrain.rounds.shared import Clock, RoundStores
@@ -30,7 +32,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     again = last.closed.round > run.input.rounds
     owner = f"{run.run_id}@{last.closed.round}" if again else run.run_id
     version = stores.ledger.claim_version(run.task, owner)
-    files = _files(stores, run, _weights(stores, last))
+    files = _files(stores, run, _weights(stores, run, last), last.min_score)
     manifest = Manifest(
         task=run.task,
         version=version,
@@ -51,16 +53,21 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 
 
-def _weights(stores: RoundStores, last: EvaluatedRound) -> bytes:
-    """Return the last global model. If clients keep their statistics, it has those with which it was measured."""
+def _weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
+    """Return the weights of the last global model. If clients keep their statistics, it has those with which it was measured."""
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
+    if run.client.shared_moments:
+        return encode(without_moments(decode(body)))
     if last.statistics is None:
         return body
     return encode(decode(body) | decode(read_verified(stores.runs, last.statistics.key, last.statistics.sha256)))
 
 
-def _files(stores: RoundStores, run: RunRecord, weights: bytes) -> dict[str, bytes]:
-    """Return the files of a version. There is no frozen model if the program has no template."""
+def _files(stores: RoundStores, run: RunRecord, weights: bytes, min_score: float | None) -> dict[str, bytes]:
+    """Return the files of a version. There is no frozen model if the program has no template.
+
+    `min_score` replaces the score threshold with which a detector was built.
+    """
 
     def built(name: str) -> bytes:
         return stores.models.get(keys.program_file(run.task, run.program_id, name))
@@ -74,8 +81,17 @@ def _files(stores: RoundStores, run: RunRecord, weights: bytes) -> dict[str, byt
     if spec.frozen:
         files[keys.MODEL_FILE] = frozen_with(built(keys.TEMPLATE_FILE), spec, decode(files[keys.WEIGHTS_FILE]))
         if spec.kind == "detection":
-            files[keys.DETECTOR_FILE] = built(keys.DETECTOR_FILE)
+            files[keys.DETECTOR_FILE] = _with_threshold(built(keys.DETECTOR_FILE), min_score)
+    if stores.models.find(keys.program_file(run.task, run.program_id, keys.LICENSE_FILE)) is not None:
+        files[keys.LICENSE_FILE] = built(keys.LICENSE_FILE)
     return files
+
+
+def _with_threshold(detector: bytes, min_score: float | None) -> bytes:
+    if min_score is None:
+        return detector
+    chosen = DetectorSpec.model_validate_json(detector).model_copy(update={"min_score": min_score})
+    return (chosen.model_dump_json(indent=2) + "\n").encode()
 
 
 def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes) -> FileEntry:

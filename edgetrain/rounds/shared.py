@@ -68,6 +68,11 @@ def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
     return read_record(stores.models, keys.program_file(task, program_id, keys.SPEC_FILE), TaskSpec)
 
 
+def read_exchanged(stores: RoundStores, run: RunRecord) -> TaskSpec:
+    """Return the spec of the run's global models and updates."""
+    return read_spec(stores, run.task, run.program_id).exchanged(run.client)
+
+
 def read_program(stores: RoundStores, task: str, program_id: str) -> ProgramFiles:
     """Return the training program and its task.json."""
     spec = read_spec(stores, task, program_id)

@@ -11,6 +11,7 @@ from pydantic import ValidationError
 from edgetrain import __version__, keys
 from edgetrain.contracts import (
     STARTED_BY,
+    ClientSettings,
     ContinuedRun,
     DataIndex,
     FileEntry,
@@ -22,12 +23,12 @@ from edgetrain.contracts import (
     StartRunRequest,
     TaskSpec,
 )
-from edgetrain.errors import InvalidRunInput, ModelNotFound, ObjectNotFound, RunTakenOver
-from edgetrain.federated import sampling
+from edgetrain.errors import DataInvalid, InvalidRunInput, ModelNotFound, ObjectNotFound, RunTakenOver
+from edgetrain.federated import hand_over, sampling
 from edgetrain.federated.input_checks import check_delta, check_resumable, parse_input
 from edgetrain.federated.liars import check_rule
 from edgetrain.rounds.mask_seeds import masks_for
-from edgetrain.rounds.shared import Clock, RoundStores, position
+from edgetrain.rounds.shared import Clock, RoundStores, position, read_exchanged
 from edgetrain.stores.base import find_record, read_record, read_verified, write_record
 from edgetrain.stores.current_task import file_of, read_index, read_program
 from edgetrain.stores.run_history import read_run_record
@@ -58,7 +59,8 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         parse_input(request.input)
         record = _create(stores, request, given, run_id, clock())
         stores.measures.add("StartRunStarted")
-    check_resumable(f"run {run_id!r}", record.input, given.fitted_to(record.clients))
+    given = given.fitted_to(record.clients, record.defaults)
+    check_resumable(f"run {run_id!r}", record.input, given)
     _put_initial_model(stores, record)
     row = stores.ledger.create_run(_row(record))
     if not _is_complete(row, given.rounds):
@@ -107,7 +109,8 @@ def run_id_from(execution_name: str) -> str:
 def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, run_id: str, now: float) -> RunRecord:
     index = read_index(stores.data, run_input.task)
     program, spec = read_program(stores.models, index)
-    run_input = run_input.fitted_to(len(index.clients))
+    defaults = run_input.defaults_for(spec, index)
+    run_input = run_input.fitted_to(len(index.clients), defaults)
     if run_input.functions > len(index.clients):
         field = "clients_per_round" if run_input.cohort is None else "cohort.lambda"
         raise InvalidRunInput(
@@ -121,6 +124,7 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
         )
     try:
         check_rule(run_input)  # repeated, as the data may have fewer clients than the input expects
+        hand_over.check_length(run_input)  # and the task may have more rounds
     except ValueError as error:
         raise InvalidRunInput(str(error)) from error
     _check_cohorts(run_input, index)
@@ -136,23 +140,42 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
         )
     read_strategy_code(stores.models, run_input.strategy)
     weights = file_of(program, keys.WEIGHTS_FILE) if run_input.base_version is None else _base(stores, run_input, spec)
+    client, initial_sha256 = _client_settings(run_input, spec), weights.sha256
+    if client.shared_moments:
+        body = read_verified(stores.models, weights.key, weights.sha256)
+        initial_sha256 = hashlib.sha256(_with_moments(body, spec.exchanged(client))).hexdigest()
     record = RunRecord(
         run_id=run_id,
         task=run_input.task,
         input=run_input,
-        client=run_input.client.over(spec.client),
+        client=client,
         dataset_id=index.dataset_id,
         index_key=keys.dataset_index(run_input.task, index.dataset_id),
         program_id=program.program_id,
-        initial_sha256=weights.sha256,
+        initial_sha256=initial_sha256,
         execution_arn=request.execution_arn,
         created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,
         clients=len(index.clients),
         masks=masks_for(stores, run_input, spec),
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
+        defaults=defaults,
     )
     return write_record(stores.runs, keys.run_record(run_id), record)
+
+
+def _client_settings(run_input: RunInput, spec: TaskSpec) -> ClientSettings:
+    """Return the settings of the run's clients.
+
+    Raises:
+        InvalidRunInput: a setting does not apply to this task or optimiser.
+    """
+    client = run_input.client_settings(spec.client)
+    if client.mirror and spec.kind != "detection":
+        raise InvalidRunInput(f"client.mirror is true: expected false for task {spec.task!r}, which is not a detector")
+    if run_input.client.shared_moments and client.optimizer != "adam":
+        raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
+    return client
 
 
 def _base(stores: RoundStores, run_input: RunInput, spec: TaskSpec) -> FileEntry:
@@ -217,7 +240,20 @@ def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
             if base is None
             else keys.model_file(record.task, base, keys.WEIGHTS_FILE)
         )
-        stores.runs.put_once(key, read_verified(stores.models, weights, record.initial_sha256))
+        body = stores.models.get(weights)
+        if record.client.shared_moments:
+            body = _with_moments(body, read_exchanged(stores, record))
+        if hashlib.sha256(body).hexdigest() != record.initial_sha256:
+            raise DataInvalid(
+                f"{weights} has changed: expected initial weights with the SHA-256 {record.initial_sha256}"
+            )
+        stores.runs.put_once(key, body)
+
+
+def _with_moments(body: bytes, exchanged: TaskSpec) -> bytes:
+    from edgetrain.federated.moments import first_global_model  # here, so that other runs start without NumPy
+
+    return first_global_model(body, exchanged)
 
 
 def _played_by(execution_arn: str, rounds: int, row: RunRow) -> RunRow:

@@ -10,8 +10,8 @@ import numpy.typing as npt
 from edgetrain.contracts import METRICS, ClientEvaluation, MetricSpread, TaskSpec, metric_of
 from edgetrain.detection.anchors import ssd_anchors
 from edgetrain.detection.centres import detector_of, read_answer
-from edgetrain.detection.detections import detections_of
-from edgetrain.detection.scoring import average_precision
+from edgetrain.detection.detections import Detection, detections_of
+from edgetrain.detection.scoring import average_precision, best_threshold
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.metrics import can_measure, measured
@@ -60,10 +60,18 @@ def scores_of(
         known = [name for name in spec.metrics if name not in spec.own_metrics]
         values = measured(spec.kind, known, labels, answers) | ({} if measure is None else measure(labels, answers))
         return {name: values[name] for name in spec.metrics if name in values}
+    return average_precision(_detections(spec, answers), labels, spec.labels)
+
+
+def threshold_of(spec: TaskSpec, answers: Float32, objects: Array) -> float | None:
+    """Return a detector's best score threshold for its answers on validation pictures; None if it finds none of their objects."""
+    return best_threshold(_detections(spec, answers), objects, spec.labels)
+
+
+def _detections(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...]]:
     detector = detector_of(spec, answers.shape[1])
     anchors = ssd_anchors(detector.decoder.anchors, detector.input.height, detector.input.width)
-    detections = [detections_of(read_answer(answer), anchors, detector, min_score=MIN_SCORE) for answer in answers]
-    return average_precision(detections, labels, spec.labels)
+    return [detections_of(read_answer(answer), anchors, detector, min_score=MIN_SCORE) for answer in answers]
 
 
 def _loss_of(spec: TaskSpec, answers: Float32, labels: Array) -> float | None:

@@ -31,6 +31,8 @@ class Measured:
     metrics: dict[str, float]
     by_class: dict[str, float]
     found: tuple[Sequence[Detection], ...] = ()
+    #: The detector's own score threshold; `found` also has detections below it.
+    min_score: float = 0.0
 
 
 def measure(folder: Path, spec: TaskSpec, x: Array, y: Array) -> Measured:
@@ -42,9 +44,11 @@ def measure(folder: Path, spec: TaskSpec, x: Array, y: Array) -> Measured:
     if spec.kind == "detection":
         detector = Detector(folder)
         detections = tuple(detector.detect(picture, min_score=MIN_SCORE) for picture in x.astype(np.uint8, copy=False))
-        return Measured(
-            average_precision(detections, y, spec.labels), precision_by_class(detections, y, spec.labels), detections
+        metrics, by_class = (
+            average_precision(detections, y, spec.labels),
+            precision_by_class(detections, y, spec.labels),
         )
+        return Measured(metrics, by_class, detections, detector.spec.min_score)
     answers = _answers(folder / keys.MODEL_FILE, x.astype(np.float32, copy=False))
     wanted = len(spec.labels)
     if answers.shape[-1] != wanted and not is_single_logit(spec.kind, wanted, answers.shape[-1]):

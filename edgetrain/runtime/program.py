@@ -10,11 +10,11 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, TaskSpec
-from edgetrain.detection.centres import BOX_NUMBERS
+from edgetrain.detection.centres import BOX_NUMBERS, with_mirrored
 from edgetrain.errors import DataInvalid, ProgramInvalid, TrainingFailed
 from edgetrain.runtime import signatures
 from edgetrain.runtime.engines import Engine, EngineName, native_engine
-from edgetrain.runtime.features import Features, TooLate
+from edgetrain.runtime.features import Features, Seen
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.litert_engine import LiteRTEngine
 from edgetrain.runtime.metrics import is_single_logit
@@ -25,6 +25,8 @@ Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
 #: Two clients in two processes are faster than one client with two threads.
 THREADS: Final = 1
+#: Batches whose features are in memory at once during inference.
+INFERRED_AT_ONCE: Final = 8
 
 
 @dataclass(frozen=True)
@@ -71,20 +73,21 @@ class TrainingProgram:
         rng: np.random.Generator,
         *,
         deadline: float | None,
+        adam: Adam | None = None,
         clock: Callable[[], float] = time.time,
     ) -> Outcome:
         """Train from `base` on batches that `rng` shuffles, with the given `settings` (`edgetrain.runtime.steps` has the equations).
 
         `x` is [examples, ...] and so is each of `y`, as `spec` defines. A batch smaller than the program's is masked; a larger one is
         split, and the gradients of its parts are added before the step. The returned loss is the client's own, without FedProx's term.
-        `deadline` is in seconds of `clock`.
+        `deadline` is in seconds of `clock`. For `adam` see `train_on`.
 
         Raises:
             DataInvalid: the examples or `base` do not match `spec`.
             TrainingFailed: the loss is not finite.
         """
         planned = _planned(x, settings, rng)
-        return self.train_on(base, x, y, settings, planned, draws=rng, deadline=deadline, clock=clock)
+        return self.train_on(base, x, y, settings, planned, adam=adam, draws=rng, deadline=deadline, clock=clock)
 
     def train_on(
         self,
@@ -102,7 +105,7 @@ class TrainingProgram:
         """Train as `train` does, on planned batches with their own learning rates; of `settings` only those that change a step are used.
 
         To continue an earlier training, pass its `adam` (`adam_for`); otherwise a new one is used if `settings` ask for Adam. `draws`
-        generates random numbers for layers such as Dropout.
+        generates random numbers for layers such as Dropout, and chooses the pictures that are mirrored.
 
         Raises:
             DataInvalid, TrainingFailed: see `train`.
@@ -111,17 +114,17 @@ class TrainingProgram:
         origin = self._checked_weights(base)
         self._set_weights(origin)
         self._draws = draws or np.random.default_rng(0)
-        try:
-            seen = self._features.of(x, lambda: deadline is not None and clock() >= deadline)
-        except TooLate:
-            return Outcome({name: np.array(base[name]) for name in base}, None, 0, stopped=True)
+        seen = self._features.of(x, mirrored=settings.mirror)
         adam = adam or self.adam_for(settings)
+        if settings.mirror:
+            y = {name: with_mirrored(objects) for name, objects in y.items()}
         total, examples, steps, stopped = 0.0, 0, 0, False
         for batch, learning_rate in planned:
             if deadline is not None and clock() >= deadline:
                 stopped = True
                 break
-            loss = self._step(seen, y, batch, settings, learning_rate, origin, adam)
+            rows = batch + len(x) * self._draws.integers(2, size=len(batch)) if settings.mirror else batch
+            loss = self._step(seen, y, rows, settings, learning_rate, origin, adam)
             self._project()
             steps += 1
             if not math.isfinite(loss):
@@ -159,7 +162,12 @@ class TrainingProgram:
             DataInvalid: x or the weights do not match `spec`.
         """
         self._check_x(x)
-        return self._engine.infer(self._checked_weights(weights), self._features.of(x))
+        arrays = self._checked_weights(weights)
+        if self.spec.features is None or not len(x):
+            return self._engine.infer(arrays, x)
+        seen, step = self._features.of(x), INFERRED_AT_ONCE * self.spec.program_batch
+        parts = np.split(np.arange(len(x)), range(step, len(x), step))
+        return np.concatenate([self._engine.infer(arrays, seen(rows)) for rows in parts])
 
     def measure(self, labels: Array, answers: Float32) -> dict[str, float]:
         """Return the metrics that the task defines as functions, for the results of `infer`."""
@@ -172,7 +180,7 @@ class TrainingProgram:
 
     def _step(
         self,
-        x: Float32,
+        seen: Seen,
         y: Mapping[str, Array],
         batch: Rows,
         settings: ClientSettings,
@@ -184,12 +192,12 @@ class TrainingProgram:
         scale = learning_rate if adam is None else 1.0
         parts = [batch[i : i + self.spec.program_batch] for i in range(0, len(batch), self.spec.program_batch)]
         if len(parts) == 1 and not settings.proximal_mu and settings.clip_norm is None and adam is None:
-            return self._engine.descend(x[batch], _rows(y, batch), learning_rate, self._draws)
+            return self._engine.descend(seen(batch), _rows(y, batch), learning_rate, self._draws)
         loss = 0.0
         sums = [np.zeros(tensor.shape, np.float32) for tensor in self.spec.weights]
         for part in parts:
             share = len(part) / len(batch)
-            loss += share * self._gradients(x, y, part, scale * share)
+            loss += share * self._gradients(seen, y, part, scale * share)
             for i, total in enumerate(sums):
                 gradient = self._engine.gradient(i)
                 total += gradient if i in self._learned else np.float32(share) * gradient
@@ -218,9 +226,9 @@ class TrainingProgram:
         for i in places:
             self._engine.weight(i)[...] = projected[signatures.weight(i)]
 
-    def _gradients(self, x: Float32, y: Mapping[str, Array], rows: Rows, learning_rate: float) -> float:
+    def _gradients(self, seen: Seen, y: Mapping[str, Array], rows: Rows, learning_rate: float) -> float:
         """Run the program on these rows; the gradients stay in the engine. Return the mean loss."""
-        return self._engine.gradients(x[rows], _rows(y, rows), learning_rate, self._draws)
+        return self._engine.gradients(seen(rows), _rows(y, rows), learning_rate, self._draws)
 
     # --- checks -----------------------------------------------------------------------------------------------
 

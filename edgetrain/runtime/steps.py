@@ -53,6 +53,11 @@ def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -
     return (batch for _ in range(settings.epochs) for batch in _one_pass(examples, settings, rng))
 
 
+def steps_of(examples: int, settings: ClientSettings) -> int:
+    """Return the number of steps that a client with `examples` takes in a round."""
+    return 1 if settings.full_batch else settings.steps or settings.epochs * -(-examples // settings.batch_size)
+
+
 def examples_trained(examples: int, settings: ClientSettings) -> int:
     """Return on how many examples a client with `examples` trains in a round; each pass counts."""
     if settings.full_batch:
@@ -91,16 +96,32 @@ class Adam:
 
         m <- m + (1 - beta_1) (g - m),   v <- v + (1 - beta_2) (g^2 - v)
         w <- w - lr sqrt(1 - beta_2^t) / (1 - beta_1^t) m / (sqrt(v) + epsilon)
+
+    If v continues from `earlier` steps, its t is larger by that number.
     """
 
     def __init__(self, shapes: Iterable[tuple[int, ...]]) -> None:
         self._moments = [(np.zeros(shape, np.float32), np.zeros(shape, np.float32)) for shape in shapes]
-        self._steps = 0
+        self._steps = self._earlier = 0
+
+    def continue_from(self, roots: Iterable[Float32], earlier: int) -> None:
+        """Begin with second moments that count as the mean of `earlier` steps, given as the result of `roots`."""
+        self._earlier = earlier
+        for root, (_, second) in zip(roots, self._moments, strict=True):
+            np.multiply(root * root, np.float32(self._correction), out=second)
+
+    def roots(self) -> list[Float32]:
+        """Return the root of each tensor's bias-corrected second moment, after at least one step."""
+        return [np.sqrt(second / np.float32(self._correction)) for _, second in self._moments]
+
+    @property
+    def _correction(self) -> float:
+        return 1 - BETA_2 ** (self._earlier + self._steps)
 
     def turn(self, gradients: Sequence[Float32], learning_rate: float) -> None:
         """Convert gradients into steps, in place; the tensors must have the same order each time."""
         self._steps += 1
-        rate = np.float32(learning_rate * sqrt(1 - BETA_2**self._steps) / (1 - BETA_1**self._steps))
+        rate = np.float32(learning_rate * sqrt(self._correction) / (1 - BETA_1**self._steps))
         for step, (first, second) in zip(gradients, self._moments, strict=True):
             first += np.float32(1 - BETA_1) * (step - first)
             second += np.float32(1 - BETA_2) * (step * step - second)

@@ -2,20 +2,21 @@
 
 import secrets
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import ClientPrivacy, ClientSettings, Masks, NormStatistics, NumberFormat
-from edgetrain.errors import UpdateLate
+from edgetrain.contracts import MOMENTS, ClientPrivacy, ClientSettings, Masks, NormStatistics, NumberFormat
+from edgetrain.errors import DataInvalid, UpdateLate
 from edgetrain.federated import weights
 from edgetrain.federated.bounds import bound_of, check_norm, check_values, kept_by_clients, norm_of
+from edgetrain.federated.moments import without_moments
 from edgetrain.federated.private_sums import protect
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.steps import draws_of
+from edgetrain.runtime.steps import Adam, draws_of, steps_of
 
 Tensors = Mapping[str, npt.NDArray[np.float32]]
 
@@ -75,12 +76,15 @@ def make_update(
         UpdateLate: the deadline passed first.
         UpdateRefused: the aggregator would refuse the update, so it need not be sent.
     """
-    client = assignment.client
+    client, settings = assignment.client, assignment.settings
     rng = draws_of(assignment.seed, assignment.round, client)
-    outcome = program.train(base, x, y, assignment.settings, rng, deadline=deadline, clock=clock)
+    moments = [tensor.name for tensor in program.spec.exchanged(settings).weights if tensor.name.startswith(MOMENTS)]
+    adam = _continued(program, base, moments, assignment, len(x))
+    outcome = program.train(without_moments(base), x, y, settings, rng, deadline=deadline, adam=adam, clock=clock)
     if outcome.stopped or clock() > deadline:
         raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
-    delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
+    trained = outcome.weights | ({} if adam is None else dict(zip(moments, adam.roots(), strict=True)))
+    delta = {name: np.subtract(trained[name], value, out=trained[name]) for name, value in base.items()}
     kept = kept_by_clients(program.spec, assignment.norm_statistics)
     for name in kept:
         delta[name] = np.zeros_like(delta[name])
@@ -91,6 +95,24 @@ def make_update(
         loss = None
     _check_bounds(program, assignment, delta, len(x))
     return TrainedUpdate(_encoded(program, assignment, delta, len(x)), len(x), loss)
+
+
+def _continued(
+    program: TrainingProgram, base: Tensors, moments: Sequence[str], assignment: Assignment, examples: int
+) -> Adam | None:
+    """Return Adam with the global model's `moments`, or None if there are none. They count as if the client had trained in every round.
+
+    Raises:
+        DataInvalid: the global model has other moments than the settings ask for.
+    """
+    found = base.keys() - without_moments(base).keys()
+    if found != set(moments):
+        raise DataInvalid(f"the global model has {len(found)} tensors of moments: expected {len(moments)}")
+    adam = program.adam_for(assignment.settings) if moments else None
+    if adam is not None:
+        earlier = (assignment.round - 1) * steps_of(examples, assignment.settings)
+        adam.continue_from((base[name] for name in moments), earlier)
+    return adam
 
 
 def _encoded(program: TrainingProgram, assignment: Assignment, delta: Tensors, examples: int) -> bytes:
@@ -105,8 +127,9 @@ def _encoded(program: TrainingProgram, assignment: Assignment, delta: Tensors, e
 
 def _check_bounds(program: TrainingProgram, assignment: Assignment, delta: Tensors, examples: int) -> None:
     """Check the bounds that the aggregator checks again, so that a client notices first."""
+    statistics = program.spec.exchanged(assignment.settings).statistics
     for name, part in delta.items():
-        bound = bound_of(name, program.spec.statistics, assignment.number_format, examples)
+        bound = bound_of(name, statistics, assignment.number_format, examples)
         check_values(name, part, bound, client=assignment.client)
     if assignment.max_update_norm is not None:
         norm = norm_of(delta[spec.name] for spec in program.spec.weights)

@@ -14,7 +14,7 @@ import numpy.typing as npt
 from edgetrain import keys
 from edgetrain.client.data import Split
 from edgetrain.client.federation import Federation
-from edgetrain.client.importing import import_task
+from edgetrain.client.importing import fitted_task, import_task
 from edgetrain.client.outputs import Outputs
 from edgetrain.client.own_data import own_data
 from edgetrain.client.run_documents import RoundDocument, RunDocument
@@ -76,22 +76,22 @@ def simulate(
     processes: int | None = None,
     on_round: Callable[[RoundDocument], None] | None = None,
     say: Callable[[str], None] | None = None,
-    strategy: str | Mapping[str, Any] = "fedavg",
+    strategy: str | Mapping[str, Any] | None = None,
     **run_input: Any,
 ) -> Simulation:
     """Execute a federated run on this machine with the steps that are deployed. The same input gives the same model.
 
     `model` is one of the task's models; the default is the first. The task's own data are split among `clients` (`alpha`: 0.3), unless
-    `data` has the clients' data. `strategy` is a name, a file with your own strategy, or the whole field `strategy` of a run's input.
-    `run_input` are the other fields of a run's input (docs/reference/run-input.md). If `folder` is set, all records and updates are kept in
-    it.
+    `data` has the clients' data. `strategy` is a name, a file with your own strategy, or the whole field `strategy` of a run's input
+    (default: the task's, usually `fedavg`). `run_input` are the other fields of a run's input (docs/reference/run-input.md).
+    If `folder` is set, all records and updates are kept in it.
 
     Raises:
         UsageError: the input asks for devices, or `folder` is not empty.
         EdgetrainError: see the errors of an import and of a run.
     """
     chosen = get_task(task) if isinstance(task, str) else task
-    described = {"name": strategy} if isinstance(strategy, str) else dict(strategy)
+    described = {"name": strategy} if isinstance(strategy, str) else dict(strategy or {})
     own = find_own_strategy(described.get("name"))
     full_input = {"seed": seed, **run_input, "task": chosen.name, "strategy": {} if own else described}
     if parse_input(full_input).devices:
@@ -99,7 +99,7 @@ def simulate(
     if folder is not None and folder.is_dir() and any(folder.iterdir()):
         raise UsageError(f"{folder} is not empty: choose a new or empty folder")
     run_id = f"{chosen.name}-{secrets.token_hex(4)}"
-    load_or_build(_labelled(chosen, data), model, progress=say)
+    load_or_build(fitted_task(chosen, data, model), model, progress=say)
     with ExitStack() as stack:
         place = folder or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
         ledger = MemoryLedger()
@@ -127,11 +127,6 @@ def simulate(
         published = play_run(stores, SharedStores(stores), PROGRAMS, run_id, full_input, train, evaluated)
         weights = stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE))
         return Simulation(read_run(federation, run_id), decode(weights), report(read_facts(stores, run_id)))
-
-
-def _labelled(task: Task, data: Split | ClientSource | None) -> Task:
-    """Return the task with the classes that the data define, if they define any."""
-    return task.with_labels(data.labels) if isinstance(data, ClientSource) and data.labels else task
 
 
 class _NoExecutions:

@@ -51,6 +51,12 @@ def read_program(models: ObjectStore, index: DataIndex) -> tuple[ProgramPointer,
     return program, spec
 
 
+def find_job_archive(models: ObjectStore, program: ProgramPointer) -> str | None:
+    """Return the key of the archive that a training job gets for this program (`edgetrain.tasks.job_archive`), if there is one."""
+    key = keys.job_archive(program.task, program.program_id, program.task_sha256)
+    return None if models.find(key) is None else key
+
+
 def file_of(program: ProgramPointer, name: str) -> FileEntry:
     """Return one of a program's files by name.
 

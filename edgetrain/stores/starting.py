@@ -67,7 +67,7 @@ def start_or_resume(played: PlayedRuns, run_input: Mapping[str, Any], *, now: da
     if record is None:
         parse_input(dict(run_input))
         return _start(played, parsed, document, after=None)
-    check_resumable(f"run {run_id!r}", record.input, parsed.fitted_to(record.clients))
+    check_resumable(f"run {run_id!r}", record.input, parsed.fitted_to(record.clients, record.defaults))
     return _go_on(played, parsed, document)
 
 
@@ -125,8 +125,8 @@ def _start(played: PlayedRuns, wanted: RunInput, document: str, *, after: str | 
         running_input = None if running is None or running.status != "RUNNING" else _input_of(running, name)
         if running is not None and running_input is not None and running_input.run_id == run_id:
             record = find_record(played.runs, keys.run_record(run_id), RunRecord)
-            clients = None if record is None else record.clients
-            check_same(f"run {run_id!r}", running_input.fitted_to(clients), wanted.fitted_to(clients))
+            fitted = (None, None) if record is None else (record.clients, record.defaults)
+            check_same(f"run {run_id!r}", running_input.fitted_to(*fitted), wanted.fitted_to(*fitted))
             return StartedRun(run_id, running.arn, "attached")
     raise AssertionError("counting has no end")
 

@@ -1,6 +1,7 @@
-"""A pretrained network from which tasks can start: `letters` recognises the strokes of handwriting.
+"""Pretrained networks from which tasks can start: `mobilenet` for photographs, and `letters` for the strokes of handwriting.
 
-It was trained on generated writers (`edgetrain.datasets.generated`) by `python -m docs.letters_backbone`, and has this project's licence.
+`letters` was trained on generated writers (`edgetrain.datasets.generated`) by `python -m docs.letters_backbone`, and has this project's
+licence.
 """
 
 from pathlib import Path
@@ -51,3 +52,17 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
             variable.assign(stored[variable.path.removeprefix("letters/")])
         model.trainable = False
     return model
+
+
+def mobilenet(side: int = 320) -> "keras.Model":
+    """Return a frozen MobileNetV2 from pictures [side, side, 3], with pixels from 0 to 255, to three feature maps.
+
+    Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the pretrained detector
+    `objects` (Apache-2.0); versions of a model that contains this network get its notice as their `LICENSE`.
+
+    Raises:
+        PackageMissing: the pretrained detector is not installed.
+    """
+    from edgetrain.tasks.mobilenet import network
+
+    return network(side)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import ClientSettings, Kind, MetricName, TensorSpec
+from edgetrain.contracts import ClientSettings, Kind, MetricName, RunDefaults, TensorSpec, TrainingDefaults
 from edgetrain.errors import UsageError
 from edgetrain.tasks import kinds
 
@@ -61,6 +61,11 @@ class Task(ABC):
     label_column: ClassVar[str] = "label"
     #: Examples in one call of the program; a smaller batch is masked, a larger one accumulated.
     program_batch: ClassVar[int] = 20
+    #: The task's own defaults for a run and for a central training.
+    run_defaults: ClassVar[RunDefaults | None] = None
+    training_defaults: ClassVar[TrainingDefaults | None] = None
+    #: For a detector: the fraction of its training pictures that an import sets aside for validation, unless the data have their own.
+    validation_share: ClassVar[float] = 0.0
 
     def takes_labels(self) -> bool:
         """Return whether the data define the classes: then a task with other classes is derived from this one."""
@@ -76,6 +81,22 @@ class Task(ABC):
             raise UsageError(
                 f"task {self.name} defines its own classes: expected data with {', '.join(self.labels[:10])}"
             )
+        return self
+
+    def with_objects(self, most: int) -> Self:  # noqa: ARG002 (for detectors)
+        """Return the task with room for `most` objects in a picture, if the data define this limit."""
+        return self
+
+    def model_for(self, *, is_generated: bool) -> str | None:  # noqa: ARG002 (for subclasses)
+        """Return the default model for generated or other data, if it depends on them."""
+        return None
+
+    def with_model(self, name: str) -> "Task":  # noqa: ARG002 (for subclasses)
+        """Return the task with the input and the settings of this one of its models, if they differ between models."""
+        return self
+
+    def with_shapes(self, x: TensorSpec, y: tuple[TensorSpec, ...]) -> "Task":  # noqa: ARG002 (for subclasses)
+        """Return the task as it was fitted to data that are stored with these shapes."""
         return self
 
     @abstractmethod

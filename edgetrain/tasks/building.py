@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain import keys
 from edgetrain.contracts import Contract, TaskSpec, TensorSpec
@@ -16,6 +16,9 @@ from edgetrain.tasks.calls import build_model, models_of
 from edgetrain.tasks.kinds import loss_named
 from edgetrain.tasks.silence import quiet
 from edgetrain.user_cache import cache_folder
+
+if TYPE_CHECKING:
+    from edgetrain.tasks.splitting import Halves
 
 Progress = Callable[[str], None]
 
@@ -36,29 +39,22 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
         ProgramInvalid: the result does not train as Keras does.
     """
     name = chosen_model(task, model)
-    report = progress or _say_nothing
+    task, report = task.with_model(name), progress or _say_nothing
     report("importing TensorFlow")
     with quiet():
         exporting = _import_exporting()
-        from edgetrain.tasks import splitting, variables
+        from edgetrain.tasks import variables
 
         keras_model = exporting.seeded(lambda: build_model(task, name), INITIAL_SEED)
-        weight_specs = variables.weight_specs(keras_model)
     report(f"converting {task.name}/{name} ({keras_model.count_params():,} parameters)")
     with quiet():
-        spec = task_spec(task, name, weight_specs, keras_model.loss.given)
-        halves = splitting.halves_of(keras_model)
+        spec, halves = program_spec(task, name, keras_model)
         learner = keras_model if halves is None else halves.head
-        learner.loss, learner.own_metrics = keras_model.loss, keras_model.own_metrics
-        constants = splitting.frozen_numbers(keras_model)
-        features = None if halves is None else halves.features
-        spec = spec.model_copy(update={"features": features, "constants": constants})
-        spec = exporting.with_layers_of(learner, spec)
         exporting.check_answer(keras_model, spec)
         slow = exporting.slow_because(learner, spec)
-    if not weight_specs:
+    if not spec.weights:
         report("all layers of this model are frozen: training will not change it")
-    elif slow is not None:
+    elif slow is not None and not (halves and halves.is_joined):  # no other layers would make joined features faster
         ways = exporting.ways_of_layers(learner, spec)
         report(f"this model uses TensorFlow's gradients, which makes training slower: {slow}{ways and f'. {ways}'}")
     with quiet():
@@ -73,8 +69,29 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
         keys.WEIGHTS_FILE: weights.encode(variables.program_weights(keras_model)),
         keys.SPEC_FILE: _json(spec),
         **frozen,
+        **licence_files(keras_model),
     }
     return BuiltProgram(task.name, name, program_id_of(files), spec, files)
+
+
+def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, "Halves | None"]:
+    """Return the `task.json` of the program for a Keras model of the task, and the model's halves if it begins with frozen layers."""
+    from edgetrain.tasks import exporting, splitting, variables
+
+    spec, halves = task_spec(task, name, variables.weight_specs(model), model.loss.given), splitting.halves_of(model)
+    learner = model if halves is None else halves.head
+    frozen = {"features": None if halves is None else halves.features, "constants": splitting.frozen_numbers(model)}
+    return exporting.with_layers_of(learner, spec.model_copy(update=frozen)), halves
+
+
+def licence_files(model: Any) -> dict[str, bytes]:
+    """Return the file with the notices of the pretrained networks in a Keras model, by its name, if there are any."""
+    from edgetrain.tasks.differentiating.settings import layers_within
+
+    notices = dict.fromkeys(
+        layer.licence for layer in layers_within(model) if isinstance(getattr(layer, "licence", None), bytes)
+    )
+    return {keys.LICENSE_FILE: b"\n".join(notices)} if notices else {}
 
 
 def load_or_build(
@@ -150,7 +167,7 @@ def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dic
         report(f"published versions will have no {keys.MODEL_FILE}: {error}")
         return spec, {}
     files = {keys.TEMPLATE_FILE: template.body}
-    if spec.loss == "centres":
+    if spec.kind == "detection":
         files[keys.DETECTOR_FILE] = _json(detector_of(spec, model.output_shape[1]))
     return spec.model_copy(update={"frozen": template.places}), files
 
@@ -188,6 +205,8 @@ def task_spec(task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss
         client=task.client,
         preprocessing=dict(task.preprocessing),
         kind=task.kind,
+        run_defaults=task.run_defaults,
+        training_defaults=task.training_defaults,
     )
 
 

@@ -44,15 +44,20 @@ SOURCES: Final = (
     "tasks/building.py",
     "tasks/calls.py",
     "tasks/converting.py",
+    "tasks/detection.py",
     "tasks/differentiating/*.py",
     "tasks/exporting.py",
     "tasks/freezing.py",
+    "tasks/half_precision.py",
     "tasks/kinds.py",
     "tasks/letters.safetensors",
     "tasks/losses.py",
     "tasks/lowering/*.py",
+    "tasks/mobilenet.py",
     "tasks/model_shapes.py",
     "tasks/models.py",
+    "tasks/objects.py",
+    "tasks/photographs.py",
     "tasks/short.py",
     "tasks/splitting.py",
     "tasks/templates.py",
@@ -68,6 +73,7 @@ class BuiltProgram:
     """A training program with its initial weights and `task.json`; the keys of `files` are names from `edgetrain.keys`.
 
     Unless the model cannot be frozen, there is also the template for freezing it with trained weights, and for a detector `detector.json`.
+    A model with a pretrained backbone has its `LICENSE`.
     """
 
     task: str
@@ -92,6 +98,7 @@ def task_sha256(task: Task) -> str | None:
 
 def entry_key(task: Task, model: str) -> str | None:
     """Return a hash of everything that affects the program, without importing TensorFlow. None: the task's source is not available."""
+    task = task.with_model(model)
     own = task_sha256(task)
     if own is None:
         return None
@@ -103,6 +110,7 @@ def entry_key(task: Task, model: str) -> str | None:
             "model": model,
             "class": type(task).__qualname__,
             "labels": task.labels,
+            "y": [tensor.shape for tensor in task.y],
             "sources": digests,
             "packages": _versions(),
         }

@@ -1,12 +1,14 @@
 """Detect objects in pictures by their centres (`edgetrain.tasks.lowering.centres` has the papers and the loss).
 
-The data define the classes. The network has no batch normalisation: a client has too few pictures for statistics, and averaging the
-statistics of different cameras gives no useful ones.
+The data define the classes, and how many objects a picture may have. The small network learns from scratch, and needs thousands of
+pictures; `edgetrain.tasks.photographs` has a pretrained one. It has no batch normalisation: a client has too few pictures for statistics,
+and averaging the statistics of different cameras gives no useful ones.
 """
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
+from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, MetricName, Schedule, TensorSpec
 from edgetrain.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
 from edgetrain.errors import UsageError
@@ -16,13 +18,15 @@ if TYPE_CHECKING:
     import keras
 
 SIDE: Final = 96
+SMALL: Final = "centrenet"
+#: Room for objects in a picture. It is doubled until the data fit, so that similar data sets share a program.
 MOST_OBJECTS: Final = 16
 #: Initial logit of every cell: nearly all cells are not centres, and the first steps need not learn that.
 FIRST_LOGIT: Final = -4.0
 
 
 class Detection(Task):
-    """Pictures of any size, scaled to 96 x 96 pixels, with at most 16 objects each."""
+    """Pictures of any size, scaled to 96 x 96 pixels."""
 
     name: ClassVar[str] = "detection"
     title: ClassVar[str] = "Things in pictures (COCO's layout)"
@@ -43,16 +47,31 @@ class Detection(Task):
         clip_norm=50.0,
     )
     preprocessing: ClassVar[Mapping[str, Any]] = {"resize": "edgetrain.detection.pictures.resize", "scale": 1.0}
+    _data_define_y: ClassVar[bool] = False
 
     def with_labels(self, labels: tuple[str, ...]) -> Self:
         """Return the same task with other classes."""
+        return self._derived(labels=labels)
+
+    def with_objects(self, most: int) -> Self:
+        """Return the same task with room for `most` objects, up to the limit; unchanged if its class defines `y` itself."""
+        if not self._data_define_y and self.y is not Detection.y:
+            return self
+        room = min(limits.PICTURE_OBJECTS, max(MOST_OBJECTS, 1 << (most - 1).bit_length()))
+        return self._derived(y=(TensorSpec(name="y", shape=(room, OBJECT_NUMBERS)),), _data_define_y=True)
+
+    def with_shapes(self, x: TensorSpec, y: tuple[TensorSpec, ...]) -> Task:  # noqa: ARG002 (the class defines x)
+        """Return the same task with the room for objects that `y` has."""
+        return self.with_objects(y[0].shape[0])
+
+    def _derived(self, **attributes: Any) -> Self:
         own = type(self)
-        other: type[Self] = type(own.__name__, (own,), {"__module__": own.__module__, "labels": labels})
+        other: type[Self] = type(own.__name__, (own,), {"__module__": own.__module__, **attributes})
         return other()
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
         """Return a pyramid with residual blocks: 0.6 million parameters, a map of 24 x 24 cells."""
-        return {"centrenet": lambda: self._network((64, 96, 128))}
+        return {SMALL: lambda: self._network((64, 96, 128))}
 
     def load(self) -> Examples:
         """Refuse: the data are the user's own.
@@ -61,11 +80,12 @@ class Detection(Task):
             UsageError: always; the message explains how to import them.
         """
         raise UsageError(
-            "task detection has no data of its own: import COCO data with `--coco FILE --images DIR`, or generate some with `--generate N`"
+            f"task {self.name} has no data of its own: give pictures with `--coco`, `--voc` or `--yolo`, a public set with "
+            "`--dataset bccd`, or generate some with `--generate N`"
         )
 
     def _network(self, widths: tuple[int, int, int]) -> "keras.Model":
-        from keras import Model, initializers, layers
+        from keras import Model, layers
 
         def conv(filters: int, size: int, name: str, **settings: Any) -> "keras.Layer":
             chosen = {"padding": "same", "activation": "relu", "kernel_initializer": "he_normal"} | settings
@@ -88,12 +108,19 @@ class Detection(Task):
         sixteenth = conv(widths[2], 3, "sixteenth")(conv(widths[2], 3, "to_sixteenth", strides=2)(eighth))
         eighth = joined(eighth, sixteenth, widths[1], "eighth_joined")
         quarter = joined(quarter, eighth, widths[0], "quarter_joined")
-        answer = conv(
-            len(self.labels) + BOX_NUMBERS,
-            1,
-            "answer",
-            activation=None,
-            kernel_initializer=initializers.RandomNormal(stddev=0.01),
-            bias_initializer=initializers.Constant([FIRST_LOGIT] * len(self.labels) + [0.0] * BOX_NUMBERS),
-        )(conv(widths[0], 3, "head")(quarter))
-        return Model(picture, answer, name="centrenet")
+        answer = answer_layer(len(self.labels))(conv(widths[0], 3, "head")(quarter))
+        return Model(picture, answer, name=SMALL)
+
+
+def answer_layer(classes: int) -> "keras.Layer":
+    """Return the last layer of a detector: a logit for each class and a box, in each cell."""
+    from keras import initializers, layers
+
+    return layers.Conv2D(
+        classes + BOX_NUMBERS,
+        1,
+        name="answer",
+        padding="same",
+        kernel_initializer=initializers.RandomNormal(stddev=0.01),
+        bias_initializer=initializers.Constant([FIRST_LOGIT] * classes + [0.0] * BOX_NUMBERS),
+    )

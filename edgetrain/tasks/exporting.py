@@ -23,6 +23,7 @@ from edgetrain.tasks.differentiating.learning import mean_of
 from edgetrain.tasks.differentiating.network import Differentiated
 from edgetrain.tasks.differentiating.refusals import lacking, unusable
 from edgetrain.tasks.differentiating.settings import layers_within
+from edgetrain.tasks.half_precision import halved
 from edgetrain.tasks.losses import keras_loss_of
 from edgetrain.tasks.lowering import NoFastForm, layers_without_fast_form, lower
 from edgetrain.tasks.lowering.network import Network
@@ -102,9 +103,22 @@ def export_program(
     if front is not None and not only:
         traced_signatures[signatures.INFER_FEATURES] = _features(front, spec)
     try:
-        return (stored_program_of if is_fast else program_of)(traced_signatures)
+        program = (stored_program_of if is_fast else program_of)(traced_signatures)
     except ConverterError as error:
         raise lacking(model, str(error)) from error
+    return halved(program) if spec.constants else program
+
+
+def export_front(front: Any, spec: TaskSpec) -> bytes:
+    """Return a file with only the signature `infer_features`, for the frozen layers of a model that was cut in two.
+
+    Raises:
+        LayerNotSupported: LiteRT lacks an operator for one of them.
+    """
+    try:
+        return program_of({signatures.INFER_FEATURES: _features(front, spec)})
+    except ConverterError as error:
+        raise lacking(front, str(error)) from error
 
 
 def slow_because(model: Any, spec: TaskSpec) -> str | None:

@@ -17,6 +17,7 @@ from edgetrain.detection.centres import BOX_NUMBERS, BOXES, LOGITS, NO_CENTRE
 from edgetrain.tasks.converting import frozen_program_of, stored_frozen_program_of
 from edgetrain.tasks.differentiating.network import Differentiated
 from edgetrain.tasks.exporting import slow_because
+from edgetrain.tasks.half_precision import halved
 from edgetrain.tasks.losses import ENDINGS, keras_loss_of
 from edgetrain.tasks.lowering.ops import SCALE
 from edgetrain.tasks.lowering.rows import INPUT as MODEL_INPUT
@@ -95,7 +96,7 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
     else:
         definition = concrete.graph.as_graph_def()
         program = frozen_program_of(concrete.graph, [INPUT], names)
-    return Frozen(definition.SerializeToString(deterministic=True), program)
+    return Frozen(definition.SerializeToString(deterministic=True), halved(program))
 
 
 def _with_separated_layers(model: Any, x: Tensor) -> Tensor:

@@ -67,6 +67,7 @@ def golden_vectors(folder: Path) -> dict[str, list[dict[str, Any]]]:
         "draws": golden_training.draws_cases(),
         "handwriting": golden_training.handwriting_cases(),
         "masks": golden_masks.masks_cases(),
+        "moments": golden_training.moments_cases(folder),
         "safetensors": golden_training.safetensors_cases(),
         "training": golden_training.training_cases(folder),
         "training_normalised": golden_training.training_cases(folder, golden_training.NORMALISED),

@@ -5,6 +5,7 @@ repository.
 """
 
 import base64
+import math
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -16,8 +17,10 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.federated.bounds import norm_of
+from edgetrain.federated.number_format import choose
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import draws_of
+from edgetrain.runtime.updates import Assignment, make_update
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.building import build_program
 from edgetrain.tasks.digits import Digits
@@ -132,13 +135,9 @@ def training_cases(folder: Path, name: str = PROGRAM) -> list[dict[str, Any]]:
 
     `x` and `y` are only in the first case: x in sixteenths, as in digits. They belong to `CLIENT`.
     """
-    spec = TaskSpec.model_validate_json((folder / name / keys.SPEC_FILE).read_bytes())
-    program = TrainingProgram((folder / name / keys.PROGRAM_FILE).read_bytes(), spec, "litert")  # as in browsers
-    base = weights.decode((folder / name / keys.WEIGHTS_FILE).read_bytes())
-    draws = np.random.default_rng(SEED)
-    sixteenths = draws.integers(0, 17, (EXAMPLES, *spec.x.shape))
-    x, labels = (sixteenths / 16).astype(np.float32), draws.integers(0, len(spec.labels), EXAMPLES)
-    examples = {"sixteenths": sixteenths.ravel().tolist(), "y": labels.tolist()}
+    program, base, x, labels = _loaded(folder / name)
+    spec = program.spec
+    examples = {"sixteenths": (16 * x).astype(int).ravel().tolist(), "y": labels.tolist()}
     cases: list[dict[str, Any]] = [{**examples, "expected": {"logits": program.infer(base, x)[:3].tolist()}}]
     for changed in SETTINGS:
         settings = ClientSettings(**{"learning_rate": 0.2, **changed})
@@ -152,6 +151,31 @@ def training_cases(folder: Path, name: str = PROGRAM) -> list[dict[str, Any]]:
         }
         cases.append({"settings": settings.model_dump(), "expected": expected})
     return cases
+
+
+def moments_cases(folder: Path) -> list[dict[str, Any]]:
+    """Return the norm of each tensor in the update of `CLIENT` if it shares Adam's second moments, whose roots are all `root`."""
+    program, base, x, labels = _loaded(folder / PROGRAM)
+    settings = ClientSettings(epochs=2, optimizer="adam", learning_rate=0.01, shared_moments=True)
+    (seed, number, client), root = CLIENT, 0.0625
+    tensors = program.spec.exchanged(settings).weights
+    model = {tensor.name: np.full(tensor.shape, root, np.float32) for tensor in tensors} | base
+    assignment = Assignment("golden", number, client, "ab" * 32, settings, choose(1, 8.0, 1024), None, seed)
+    update = make_update(program, model, x, {program.spec.y[0].name: labels}, assignment, deadline=math.inf)
+    norms = {name: norm_of([part]) for name, part in weights.decode(update.body).items()}
+    return [{"settings": settings.model_dump(), "root": root, "expected": norms}]
+
+
+def _loaded(
+    folder: Path,
+) -> tuple[TrainingProgram, dict[str, npt.NDArray[Any]], npt.NDArray[np.float32], npt.NDArray[np.int64]]:
+    """Return the program in a folder, its weights, and random examples with their labels."""
+    spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+    program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec, "litert")  # as in browsers
+    draws = np.random.default_rng(SEED)
+    x = (draws.integers(0, 17, (EXAMPLES, *spec.x.shape)) / 16).astype(np.float32)
+    labels = draws.integers(0, len(spec.labels), EXAMPLES)
+    return program, weights.decode((folder / keys.WEIGHTS_FILE).read_bytes()), x, labels
 
 
 def _samples(delta: Mapping[str, npt.NDArray[np.float32]]) -> dict[str, list[float]]:

@@ -17,6 +17,7 @@ from edgetrain.tasks.building import INITIAL_SEED
 from edgetrain.tasks.exporting import seeded
 from edgetrain.tasks.models import over_input
 from edgetrain.tasks.silence import quiet
+from edgetrain.tasks.tuning import unfreeze
 from edgetrain.tasks.variables import program_variables, weight_specs
 
 Weights = Mapping[str, npt.NDArray[np.float32]]
@@ -65,6 +66,8 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights) -> Any:
             f"task {task.name} no longer has the model {spec.model!r}: expected one of {', '.join(builders)}"
         )
     model: Any = seeded(lambda: over_input(builders[spec.model](), spec.x), INITIAL_SEED)
+    if weight_specs(model) != spec.weights:  # as after a training that tuned the backbone
+        unfreeze(model)
     if weight_specs(model) != spec.weights:
         raise UsageError(f"model {spec.model} of task {task.name} has changed since the version was trained")
     for name, variable in program_variables(model).items():

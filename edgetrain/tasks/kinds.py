@@ -13,6 +13,7 @@ Found = TypeVar("Found")
 CLASSES: Final = "softmax_cross_entropy"
 #: A loss that a task defines as a function, or as a configured Keras object.
 OWN: Final = "own"
+OF_DETECTORS: Final = ("centres", "regions")
 #: Keras's name of a loss -> the kind of tasks that it is for. The binary losses are also for two classes with a single logit.
 LOSSES: Final[dict[str, Kind]] = {
     **dict.fromkeys(
@@ -23,7 +24,7 @@ LOSSES: Final[dict[str, Kind]] = {
     **dict.fromkeys(("mean_squared_error", "mean_absolute_error", "huber", "log_cosh"), "regression"),
     **dict.fromkeys(("mean_absolute_percentage_error", "mean_squared_logarithmic_error"), "regression"),
     **dict.fromkeys(("poisson", "cosine_similarity"), "regression"),
-    "centres": "detection",
+    **dict.fromkeys(OF_DETECTORS, "detection"),
 }
 #: Other names: Keras's abbreviations, and losses that differ only in the encoding of classes or logits.
 OTHER_NAMES: Final = {
@@ -85,7 +86,8 @@ def complaint_about(task: Any) -> str | None:
         return f"kind is {task.kind!r}: expected one of {', '.join(get_args(Kind))}"
     loss = loss_named(task.loss)
     if loss is None:
-        return f"loss is {task.loss!r}: expected a function, or a loss of Keras: {', '.join(sorted(LOSSES.keys() - {CLASSES, 'centres'}))}"
+        of_keras = ", ".join(sorted(LOSSES.keys() - {CLASSES, *OF_DETECTORS}))
+        return f"loss is {task.loss!r}: expected a function, or a loss of Keras: {of_keras}"
     if loss == OWN and isinstance(inspect.getattr_static(task, "kind"), _Following):
         return 'loss is a function: expected kind as well, such as kind = "regression", to define the labels'
     if task.kind == "detection":

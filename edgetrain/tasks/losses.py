@@ -6,6 +6,7 @@ Importing this module imports TensorFlow.
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final
 
 import keras
@@ -17,7 +18,8 @@ from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.metrics import is_single_logit
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.kinds import CLASSES, OWN, loss_named
-from edgetrain.tasks.lowering.centres import losses_and_gradient, targets_of
+from edgetrain.tasks.lowering.centres import losses_and_gradient
+from edgetrain.tasks.lowering.losses import TARGETS
 
 Tensor = Any
 LossFunction = Callable[[Tensor, Tensor], Tensor]
@@ -34,16 +36,16 @@ def softmax_cross_entropy(labels: Tensor, logits: Tensor) -> Tensor:
     return tf.nn.sparse_softmax_cross_entropy_with_logits(tf.cast(labels, tf.int32), logits)
 
 
-def centres(objects: Tensor, answer: Tensor) -> Tensor:
+def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
     """Return the loss for objects [batch, most, 6] and a detector's output [batch, height, width, classes + 4].
 
-    See `edgetrain.tasks.lowering.centres`. The batch's size must be known when the function is traced.
+    See `edgetrain.tasks.lowering.centres` and `regions`. The batch's size must be known when the function is traced.
     """
 
     @tf.custom_gradient  # type: ignore[untyped-decorator]
     def loss(by_place: Tensor) -> tuple[Tensor, Callable[[Tensor], Tensor]]:
         height, width, batch, channels = by_place.shape
-        targets = targets_of(tf.cast(objects, tf.float32), height, width, channels - BOX_NUMBERS)
+        targets = TARGETS[name](tf.cast(objects, tf.float32), height, width, channels - BOX_NUMBERS)
         losses, gradient = losses_and_gradient(by_place, targets)
         return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, batch, 1])
 
@@ -52,7 +54,7 @@ def centres(objects: Tensor, answer: Tensor) -> Tensor:
 
 KERAS_LOSSES: Final[Mapping[str, LossFunction]] = {
     "softmax_cross_entropy": softmax_cross_entropy,
-    "centres": centres,
+    **{name: partial(centres, name=name) for name in TARGETS},
 }
 
 

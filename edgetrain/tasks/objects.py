@@ -6,14 +6,13 @@ package by name and version, and the bytes are checked here; this repository con
 A. Kuznetsova et al.: "The Open Images Dataset V4" (IJCV 2020); M. Sandler et al.: "MobileNetV2" (CVPR 2018); Liu et al.: "SSD" (ECCV 2016).
 """
 
-import gzip
 import hashlib
-import io
-import tarfile
+import os
 from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.archives import pack
 from edgetrain.contracts import DetectorInput, DetectorSpec, GoldenTest, SsdAnchors, SsdDecoder
 from edgetrain.errors import PackageMissing
 
@@ -22,6 +21,8 @@ PACKAGE: Final = "@mediapipe/objectron"
 VERSION: Final = "0.4.1675468480"
 SOURCE: Final = f"npm:{PACKAGE}@{VERSION}"
 LICENCE: Final = "Apache-2.0"
+#: Names the folder in which a training job has the result of `pretrained_files` (`edgetrain.tasks.job_archive`).
+FOLDER_VARIABLE: Final = "EDGETRAIN_PRETRAINED_FOLDER"
 
 ASSETS: Final = "objectron_solution_packed_assets.data"
 ASSETS_SHA256: Final = "470986ca5df183f41698da6de74b027d838fe289d77b5ab094497d350bee664e"
@@ -94,6 +95,8 @@ def pretrained_files(package: Path | None = None) -> dict[str, bytes]:
     Raises:
         PackageMissing: the package is not installed, or is another version.
     """
+    if package is None and (folder := os.environ.get(FOLDER_VARIABLE)):
+        return {file.name: file.read_bytes() for file in Path(folder).iterdir()}
     # Imported late: the training image has this module, but no application.
     from edgetrain.application.files import bundled_file
     from edgetrain.application.npm import npm_package
@@ -118,17 +121,7 @@ def first_model_archive() -> bytes:
     Raises:
         PackageMissing: see `pretrained_files`.
     """
-    packed = io.BytesIO()
-    # No times and no owner, so that the bytes are the same everywhere. Uncompressed: 16-bit floats would shrink only by a tenth.
-    with (
-        gzip.GzipFile(filename="", mode="wb", compresslevel=0, fileobj=packed, mtime=0) as compressed,
-        tarfile.open(fileobj=compressed, mode="w", format=tarfile.USTAR_FORMAT) as archive,
-    ):
-        for name, body in sorted(pretrained_files().items()):
-            entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(body), 0o644
-            archive.addfile(entry, io.BytesIO(body))
-    return packed.getvalue()
+    return pack(pretrained_files())
 
 
 def _assets(package: Path) -> bytes:

@@ -94,6 +94,12 @@ def task_of_file(path: Path) -> Task:
     return _checked(short, str(path))
 
 
+def file_of_task(task: Task) -> Path | None:
+    """Return the file that `task_of_file` executed for this task, or None if the task is from a package."""
+    module = sys.modules[type(task).__module__]
+    return Path(str(module.__file__)) if SOURCE_SHA256 in vars(module) else None
+
+
 def installed_tasks() -> dict[str, EntryPoint]:
     """Return the entry points of the group `edgetrain.tasks` by name, without importing them."""
     return {point.name: point for point in entry_points(group=GROUP)}

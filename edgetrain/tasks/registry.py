@@ -7,13 +7,13 @@ from edgetrain.keys import checked_id, is_id
 from edgetrain.reading.paths import from_home
 from edgetrain.tasks import own
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.detection import Detection
 from edgetrain.tasks.digits import Digits
 from edgetrain.tasks.femnist import Femnist
+from edgetrain.tasks.photographs import BuiltInDetection
 from edgetrain.tasks.shakespeare import Shakespeare
 from edgetrain.tasks.short import of_class
 
-_TASKS: dict[str, type[Task]] = {task.name: task for task in (Detection, Digits, Femnist, Shakespeare)}
+_TASKS: dict[str, type[Task]] = {task.name: task for task in (BuiltInDetection, Digits, Femnist, Shakespeare)}
 
 
 def task_names() -> tuple[str, ...]:

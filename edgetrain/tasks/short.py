@@ -23,7 +23,7 @@ MODEL: Final = "model"
 #: Variables in the file that have the same meaning as a task's attributes.
 TAKEN: Final = (
     *("name", "title", "labels", "client", "preprocessing", "x_range", "label_column"),
-    *("kind", "loss", "metrics", "program_batch"),
+    *("kind", "loss", "metrics", "program_batch", "run_defaults", "training_defaults"),
 )
 #: Name of a single learned number; tables have their labels in a column with this name.
 NUMBER: Final = "label"

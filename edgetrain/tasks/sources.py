@@ -48,6 +48,17 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes]:
     return sources
 
 
+def files_of(file: Path) -> dict[str, bytes]:
+    """Return the result of `read_sources` by paths relative to the file's folder. Files that the source names outside it are left out."""
+    files = {}
+    for name, body in read_sources(file).items():
+        module = _file_of(file.parent, name) if name and not name.endswith(READ) else None
+        path = Path(name or file.name) if module is None else module.relative_to(file.parent)
+        if not path.is_absolute() and ".." not in path.parts:
+            files[path.as_posix()] = body
+    return files
+
+
 def digest_of(sources: Mapping[str, bytes]) -> str:
     """Return the SHA-256 of a task's sources, in hex; if there is only one file, that of the file."""
     digests = {name: hashlib.sha256(source).hexdigest() for name, source in sources.items()}

@@ -25,10 +25,14 @@ SEED: Final = 17
 
 @dataclass(frozen=True)
 class Halves:
-    """`front` computes an example's features, and `head` computes the model's output from them. They share the model's layers."""
+    """`front` computes an example's features, and `head` computes the model's output from them. They share the model's layers.
+
+    `is_joined`: the features are several tensors in one row, which the head cuts apart again.
+    """
 
     front: Any
     head: Any
+    is_joined: bool = False
 
     @property
     def features(self) -> TensorSpec:
@@ -53,8 +57,9 @@ def halves_of(model: Any) -> Halves | None:
     head = Model(cut.inputs[0], answer, name=model.name) if len(cut.inputs) == 1 else _over_joined(cut.inputs, answer)
     if not _is_repeatable(front):
         return None
+    head.loss, head.own_metrics = model.loss, getattr(model, "own_metrics", {})
     setattr(head, NAMES, {id(variable): name for name, variable in weights.items()})
-    return Halves(front, head)
+    return Halves(front, head, len(cut.features) > 1)
 
 
 def frozen_numbers(model: Any) -> int:

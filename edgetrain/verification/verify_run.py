@@ -48,7 +48,12 @@ def verify_run(
         if spec is not None and code is not None:
             link = Link(keys.run_record(run_id), 0, sha256)
             verification = _Verification(
-                runs, run, records, Recomputation(runs, run, spec, code, findings), findings, seeds
+                runs,
+                run,
+                records,
+                Recomputation(runs, run, spec.exchanged(run.client), code, findings),
+                findings,
+                seeds,
             )
             verdicts = verification.rounds(link, _last_round(runs, run_id), progress or (lambda _done, _total: None))
     return RunVerdict(run_id=run_id, rounds=verdicts, findings=tuple(findings.found))

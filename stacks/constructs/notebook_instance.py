@@ -26,11 +26,12 @@ IDLE_MINUTES: Final = 60
 START: Final = Path(__file__).with_name("notebook_start.sh")
 TRAINING_LOGS: Final = "/aws/sagemaker/TrainingJobs"
 OWN_LOGS: Final = "/aws/sagemaker/NotebookInstances"
+TASKS: Final = f"{keys.TASKS_PREFIX}*"
 
 #: The notebooks' grants on the storage: import data and programs, read runs, trainings and versions.
 ACCESS: Final = Access(
     data=Objects(reads=("datasets/*",), writes=("datasets/*",)),
-    models=Objects(reads=("programs/*", "models/*"), writes=("programs/*",)),
+    models=Objects(reads=("programs/*", "models/*", TASKS), writes=("programs/*", TASKS)),
     runs=Objects(reads=("runs/*", f"{keys.TRAININGS_PREFIX}*")),
     ledger=(
         Rows(actions=("GetItem",), partitions=("RUNS",)),

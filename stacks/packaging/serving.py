@@ -40,7 +40,7 @@ TRAINING_CONTEXT: Final = (
     DOCKERFILE,
     *("requirements/train.lock", "requirements/train-gpu.lock"),
     *("edgetrain/__init__.py", "edgetrain/errors.py", "edgetrain/installation.py", "edgetrain/keys.py"),
-    *("edgetrain/garbage.py", "edgetrain/limits.py", "edgetrain/user_cache.py"),
+    *("edgetrain/archives.py", "edgetrain/garbage.py", "edgetrain/limits.py", "edgetrain/user_cache.py"),
     *(
         f"edgetrain/{package}/**/*.py"
         for package in ("contracts", "datasets", "detection", "federated", "reading", "runtime", "tasks")

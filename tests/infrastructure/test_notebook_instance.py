@@ -46,7 +46,7 @@ def test_it_may_start_trainings_and_read_their_results(with_notebook: Assembly) 
     assert not [action for action in actions if "Delete" in action or action.startswith(("iam:", "sagemaker:"))]
     assert not [line for line in allowed if line.split()[1] == "*"]
     written = {line.split()[1] for line in allowed if line.startswith("s3:PutObject")}
-    assert written == {"${DataBucket.Arn}/datasets/*", "${ModelsBucket.Arn}/programs/*"}
+    assert written == {"${DataBucket.Arn}/datasets/*", "${ModelsBucket.Arn}/programs/*", "${ModelsBucket.Arn}/tasks/*"}
     own = with_notebook.resources(CENTRAL, "AWS::IAM::Policy")["NotebookStopsItself"]
     assert grants(own) == {"sagemaker:StopNotebookInstance ${NotebookInstance}"}
 

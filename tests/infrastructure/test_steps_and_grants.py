@@ -20,7 +20,7 @@ from moto import mock_aws
 
 from edgetrain import keys
 from edgetrain.api.contributions import Rounds
-from edgetrain.contracts import FailRunRequest, PublishModelRequest, SpentPrivacy, WriteReportRequest
+from edgetrain.contracts import DataIndex, FailRunRequest, PublishModelRequest, SpentPrivacy, WriteReportRequest
 from edgetrain.errors import ModelNotFound
 from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
@@ -229,11 +229,21 @@ def needed() -> dict[str, set[Need]]:
         make_cloud()
         watched = Watched(Calls())
         put_data(watched.stores, clients=10)
+        put_validation_data(watched.stores)
+        patch.setattr("edgetrain.rounds.evaluate_model.threshold_of", lambda *_: 0.5)  # the toy task is no detector
         put_program(watched.stores, made=CENTRED)
         watched.stores.models.put_once(keys.strategy_file(sha256(STRATEGY).hexdigest()), STRATEGY)
         play(watched)
         play_in_company(watched, patch)
         return watched.calls.needed
+
+
+def put_validation_data(stores: RoundStores) -> None:
+    index_key, key = keys.dataset_index("toy", "d1"), keys.validation_data("toy", "d1")
+    index = DataIndex.model_validate_json(stores.data.get(index_key))
+    stores.data.put(key, stores.data.get(index.test.key))
+    validation = {"validation": index.test.model_copy(update={"key": key}), "validation_examples": index.test_examples}
+    stores.data.put(index_key, index.model_copy(update=validation).model_dump_json().encode())
 
 
 def make_cloud() -> None:

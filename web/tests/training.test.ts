@@ -161,6 +161,30 @@ describe("a job", () => {
     );
   });
 
+  test.each(cases<{ settings: object; root: number; expected: Record<string, number> }>("moments"))(
+    "continues from shared second moments, and sends their change, as Python does",
+    async ({ settings, root, expected }) => {
+      const { weights, ticket, ...rest } = job();
+      const model = [...decode(weights).values()];
+      const roots = model.map(({ name, shape, values }) => ({
+        name: `adam//${name}`,
+        shape,
+        values: values.map(() => root),
+      }));
+      const shared = { ...ticket, settings: parseSettings(settings) };
+      const done = await runJob(
+        { ...rest, weights: encode([...model, ...roots], {}), ticket: shared },
+        () => undefined,
+      );
+      expect(done.sent.map(({ name }) => name).sort()).toEqual(Object.keys(expected).sort());
+      expectNear(
+        done.sent.map(({ norm }) => norm),
+        done.sent.map(({ name }) => expected[name]),
+        10 * CLOSE,
+      );
+    },
+  );
+
   test("with secure aggregation the update is one tensor of bytes", async () => {
     const { publicKey } = (await crypto.subtle.generateKey({ name: "ECDH", namedCurve: "P-256" }, true, [
       "deriveBits",

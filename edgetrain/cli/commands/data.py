@@ -31,7 +31,10 @@ def import_(
     seed: Annotated[int, typer.Option(min=0, help="Seed for the split, the test set and generated data.")] = 0,
     model: Annotated[
         str | None,
-        typer.Option(help="The task's model to train (default: the current one, or the first).", show_default=False),
+        typer.Option(
+            help="The task's model to train (default: the current one, or the first; for detection with photographs, mobilenet).",
+            show_default=False,
+        ),
     ] = None,
     cloud: Cloud = CloudName.LOCAL,
     data_dir: DataDir = None,
@@ -73,6 +76,7 @@ def _show(document: "ImportDocument", task: str, *, is_text: bool) -> None:
     console.result(
         f"{document.examples:,} examples of task {document.task} for {document.clients} clients "
         f"({min(sizes)} to {max(sizes)} each), {document.test_examples:,} in the test set"
+        + (f", {document.validation_examples:,} for validation" if document.validation_examples else "")
     )
     for group, counts in (("class", document.examples_per_label), ("client", document.examples_per_client)):
         if counts and not (is_text and group == "class"):

@@ -1,30 +1,40 @@
 """`edgetrain models promote`: deploy a version to a task's endpoint."""
 
+from typing import Annotated
+
+import typer
+
 from edgetrain.cli import console
 from edgetrain.cli.cloud import connection, federation, pause_between_looks
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument, VersionOption
-from edgetrain.errors import NotDeployed
+from edgetrain.errors import NotDeployed, UsageError
 
 
 def promote(
     task: TaskArgument,
     *,
     version: VersionOption = None,
+    force: Annotated[
+        bool, typer.Option("--force", help="Also deploy a detector that does not beat a constant box.")
+    ] = False,
     cloud: Cloud = CloudName.LOCAL,
     data_dir: DataDir = None,
     as_json: Json = False,
 ) -> None:
     """Deploy a version to the task's endpoint, and wait until it is live. The endpoint stays available.
 
-    Choose an earlier version to roll back.
+    Choose an earlier version to roll back. A detector that does not beat a constant box is refused.
     """
     from edgetrain.client import serving
     from edgetrain.client.model_documents import PromoteDocument
     from edgetrain.client.models import find_model
+    from edgetrain.detection.baselines import worse_than_constant
     from edgetrain.stores.promotions import Promotions
 
     deployed = federation(cloud, data_dir, task)
     manifest = find_model(deployed, task, version)
+    if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
+        raise UsageError(f"version {manifest.version} is not deployed without --force: {worse}")
     connected = connection(cloud, data_dir)
     endpoint = deployed.outputs.endpoints.get(task)
     if endpoint is None:

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from edgetrain.cli.commands.train import play
+from edgetrain.cli.commands.train import TuneBackbone, play
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
 
 
@@ -20,6 +20,7 @@ def retrain(
     base_version: Annotated[
         int | None, typer.Option(min=1, help="Start from the weights of this version.", show_default=False)
     ] = None,
+    tune_backbone: TuneBackbone = False,
     detach: Annotated[bool, typer.Option("--detach", "-d", help="Start the training in the background.")] = False,
     cloud: Cloud = CloudName.LOCAL,
     data_dir: DataDir = None,
@@ -27,4 +28,4 @@ def retrain(
 ) -> None:
     """Train on the imported data and all accepted feedback, and promote the model if it scores well enough."""
     training_input = {"task": task, "min_feedback": least, "epochs": epochs, "base_version": base_version}
-    play(training_input, cloud, data_dir, detach=detach, as_json=as_json)
+    play(training_input | {"tune_backbone": tune_backbone or None}, cloud, data_dir, detach=detach, as_json=as_json)

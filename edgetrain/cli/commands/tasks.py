@@ -48,20 +48,31 @@ def list_(*, as_json: Json = False) -> None:
 
 
 @group.command()
-def show(task: TaskOrFileArgument, *, as_json: Json = False) -> None:
+def show(
+    task: TaskOrFileArgument,
+    *,
+    model: Annotated[
+        str | None, typer.Option(help="The model whose settings are shown.", show_default="the first")
+    ] = None,
+    as_json: Json = False,
+) -> None:
     """Show a task: its examples, labels, models and training settings."""
     from edgetrain.reporting import numbers
     from edgetrain.runtime.engines import engine_of
-    from edgetrain.tasks.building import built_before
+    from edgetrain.tasks.building import built_before, chosen_model
     from edgetrain.tasks.registry import get_task
 
     chosen = get_task(task)
-    built = built_before(chosen)
+    chosen = chosen.with_model(chosen_model(chosen, model))
+    built = built_before(chosen, model)
     document = describe(chosen).model_copy(update={"engine": built and engine_of(built.spec)})
     if as_json:
         console.emit(document)
         return
-    client = document.client
+    client, for_own = document.client, chosen.model_for(is_generated=False)
+    by_data = (
+        f" (the default is {for_own} for your own data; this table shows {document.models[0]}, and --model another)"
+    )
     rows = [
         ("task", document.name),
         ("title", document.title),
@@ -70,7 +81,7 @@ def show(task: TaskOrFileArgument, *, as_json: Json = False) -> None:
         ("labels", ", ".join(document.labels)),
         ("loss", document.loss),
         ("metrics", ", ".join(document.metrics)),
-        ("models", ", ".join(document.models) + " (the first is the default)"),
+        ("models", ", ".join(document.models) + (" (the first is the default)" if for_own is None else by_data)),
         ("epochs", client.epochs),
         ("batch size", client.batch_size),
         ("learning rate", client.learning_rate),
@@ -135,7 +146,7 @@ def build(
     Writes `program.tflite`, the initial `weights.safetensors`, `task.json`, and the parts of the `model.tflite` of published versions.
     """
     from edgetrain.client.documents import BuildDocument
-    from edgetrain.client.task_changes import upload_build, with_labels_of
+    from edgetrain.client.task_changes import task_of_data, upload_build
     from edgetrain.stores.current_task import find_index
     from edgetrain.tasks.building import build_program, keep_program
     from edgetrain.tasks.registry import get_task
@@ -143,7 +154,7 @@ def build(
     chosen = get_task(task)
     deployed = _deployed(cloud, data_dir)
     if deployed is not None:
-        chosen = with_labels_of(find_index(deployed.data, chosen.name), chosen)
+        chosen = task_of_data(find_index(deployed.data, chosen.name), chosen)
     built = build_program(chosen, model, progress=console.note)
     keep_program(chosen, built, progress=console.note)
     folder = out or project_dir() / "build" / "tasks" / built.task / built.model

@@ -8,11 +8,11 @@ import typer
 
 from edgetrain.application.places import make_importable, project_dir
 from edgetrain.cli import console, scores
-from edgetrain.cli.cloud import check_task, connection, pause_between_looks
+from edgetrain.cli.cloud import check_task, connection, federation, pause_between_looks
 from edgetrain.cli.data_options import DataOptions, flag, with_data_options
 from edgetrain.cli.numbers import share
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
-from edgetrain.cli.own_tasks import check_central
+from edgetrain.cli.own_tasks import prepare_job
 from edgetrain.errors import Interrupted, UsageError
 
 if TYPE_CHECKING:
@@ -20,6 +20,12 @@ if TYPE_CHECKING:
 
 WHERE, HOW = "Training job", "Training settings"
 TRAINERS_OWN = "the trainer's default"
+TuneBackbone = Annotated[
+    bool,
+    typer.Option(
+        "--tune-backbone", help="Also train the model's frozen layers: slower, and often better.", rich_help_panel=HOW
+    ),
+]
 
 
 @with_data_options
@@ -27,7 +33,12 @@ def train(
     *,
     task: TaskOption,
     model: Annotated[
-        str | None, typer.Option(help="The task's model to train.", show_default="the first", rich_help_panel=HOW)
+        str | None,
+        typer.Option(
+            help="The task's model to train.",
+            show_default="the first, or a detector's imported one",
+            rich_help_panel=HOW,
+        ),
     ] = None,
     epochs: Annotated[
         int | None,
@@ -37,11 +48,15 @@ def train(
         float | None, typer.Option(help="Peak learning rate of Adam.", show_default=TRAINERS_OWN, rich_help_panel=HOW)
     ] = None,
     mirror: Annotated[
-        bool,
+        bool | None,
         typer.Option(
-            "--mirror", help="Also train on horizontally flipped images; not for text or digits.", rich_help_panel=HOW
+            "--mirror/--no-mirror",
+            help="Also train on horizontally flipped images; not for text or digits.",
+            show_default="only the model mobilenet",
+            rich_help_panel=HOW,
         ),
-    ] = False,
+    ] = None,
+    tune_backbone: TuneBackbone = False,
     seed: Annotated[
         int | None,
         typer.Option(
@@ -108,7 +123,8 @@ def train(
         "model": model,
         "epochs": epochs,
         "learning_rate": learning_rate,
-        "mirror": mirror or None,
+        "mirror": mirror,
+        "tune_backbone": tune_backbone or None,
         "seed": seed,
     }
     in_the_cloud = {
@@ -139,13 +155,13 @@ def play(
 ) -> None:
     """Start a central training with this input (None: the default) and follow it."""
     from edgetrain.client.documents import StartedTrainingDocument
-    from edgetrain.client.trainings import connect_trainings, ended, epoch_of, follow, start_training
+    from edgetrain.client.trainings import connect_trainings, ended, epoch_of, follow, read_training, start_training
 
     check_task(training_input["task"], cloud, data_dir)
     connected = connection(cloud, data_dir)
     trainings = connect_trainings(connected)
-    check_central(trainings.data, training_input["task"])
-    started = start_training(trainings, training_input)
+    name = prepare_job(lambda: federation(cloud, data_dir), training_input["task"])
+    started = start_training(trainings, {**training_input, "task": name})
     console.note(f"training {started.training_id}")
     if detach:
         if as_json:
@@ -155,9 +171,13 @@ def play(
         return
     try:
         with console.counting("epochs") as done:
+            epochs = 0
             for line in follow(trainings, started, pause_between_looks(connected.is_local)):
                 console.note(line)
-                done(epoch_of(line) or 0, started.epochs)
+                epochs = (
+                    epochs or read_training(trainings, started.training_id).input.epochs
+                )  # with the task's defaults
+                done(epoch_of(line) or 0, epochs)
     except KeyboardInterrupt as error:
         raise Interrupted(
             f"training {started.training_id} continues: `edgetrain trainings show {started.training_id}` shows its result"

@@ -4,7 +4,7 @@ import json
 import shlex
 from typing import Final
 
-from edgetrain.contracts import TrainingInput
+from edgetrain.contracts import TrainingDefaults, TrainingInput
 from edgetrain.reporting.numbers import exact
 
 #: Fields that do not affect the result, or that only the first training has.
@@ -12,7 +12,7 @@ OWN: Final = {"training_id", "min_feedback"}
 #: Fields with an option of `edgetrain train`; the others are passed in the state machine's input.
 OPTIONS: Final = frozenset(
     {
-        *("task", "epochs", "learning_rate", "mirror", "base_version", "margin"),
+        *("task", "model", "epochs", "learning_rate", "seed", "mirror", "tune_backbone", "base_version", "margin"),
         *("instance_type", "spot", "max_seconds"),
     }
 )
@@ -20,9 +20,10 @@ OPTIONS: Final = frozenset(
 ALWAYS: Final = frozenset({"task", "epochs"})
 
 
-def train_command(training_input: TrainingInput) -> str:
-    """Return `edgetrain train` with this input, or a command of the AWS CLI if a setting has no option."""
-    usual = TrainingInput(task=training_input.task).model_dump(exclude=OWN)
+def train_command(training_input: TrainingInput, defaults: TrainingDefaults | None = None) -> str:
+    """Return `edgetrain train` with this input, or a command of the AWS CLI if a setting has no option. `defaults` are the task's own."""
+    least = TrainingInput(task=training_input.task)
+    usual = dict(least if defaults is None else defaults.fill(least))
     wanted = {
         name: value
         for name, value in training_input.model_dump(exclude=OWN).items()
@@ -33,7 +34,7 @@ def train_command(training_input: TrainingInput) -> str:
         return shlex.join([*start, json.dumps(wanted)])
     words = ["edgetrain", "train"]
     for name, value in wanted.items():
-        words.append(f"--{name.replace('_', '-')}")
-        if value is not True:
+        words.append(f"--{'no-' if value is False else ''}{name.replace('_', '-')}")
+        if not isinstance(value, bool):
             words.append(exact(value) if isinstance(value, int | float) else value)
     return shlex.join(words)

@@ -243,7 +243,7 @@ def lineage(facts: TrainingFacts) -> Markup:
 def again(facts: TrainingFacts) -> Markup:
     """Build the section about repeating the training."""
     record = facts.record
-    typed = train_command(record.input)
+    typed = train_command(record.input, record.defaults)
     return section(
         "again",
         "Reproduce",

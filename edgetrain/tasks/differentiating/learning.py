@@ -5,18 +5,18 @@ import tensorflow as tf
 from edgetrain.tasks.differentiating.copying import Tensor
 from edgetrain.tasks.losses import KerasLoss
 from edgetrain.tasks.lowering.blocks import ImageShape, RowsBlock
-from edgetrain.tasks.lowering.losses import FAST_LOSSES, CentreLoss
+from edgetrain.tasks.lowering.losses import FAST_LOSSES, TARGETS, CentreLoss
 
 
 def loss_and_derivative(
     name: str, keras_loss: KerasLoss, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor
 ) -> tuple[Tensor, Tensor, Tensor]:
     """Return the output in rows, the masked mean of the loss, and learning_rate * its derivative with respect to these rows."""
-    if name == "centres":
+    if name in TARGETS:
         batch, height, width, channels = answer.shape
         image = ImageShape(height, width, channels, batch)
         rows = RowsBlock(image).forward(answer, [])
-        return rows, *CentreLoss(image)(rows, y, mask, learning_rate)
+        return rows, *CentreLoss(image, name)(rows, y, mask, learning_rate)
     batch = answer.shape[0]
     if name == "softmax_cross_entropy":
         rows = tf.reshape(answer, [-1, answer.shape[-1]])

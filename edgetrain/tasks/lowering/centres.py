@@ -34,8 +34,8 @@ LEAST_EXTENT: Final = 1e-4
 class Targets:
     """The target values for a network's output, [height, width, batch, ...].
 
-    `heat`: the bumps, a map for each class; `boxes`: in the network's encoding, in cells with a centre; `centres`: 1 in those cells;
-    `counted`: 0 in cells of a crowd.
+    `heat`: the bumps, a map for each class; `boxes`: in the network's encoding, in cells with a centre; `centres`: the weight of
+    their errors, 1 in those cells; `counted`: 0 in cells of a crowd.
     """
 
     heat: Tensor
@@ -45,7 +45,7 @@ class Targets:
 
 
 @dataclass(frozen=True)
-class _Axis:
+class Axis:
     """All objects along one axis, [extent, objects * batch], and the positions of their centres in their cells, [1, objects * batch]."""
 
     bumps: Tensor
@@ -64,7 +64,7 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
     label, xmin, ymin, xmax, ymax, crowd = (tf.slice(numbers, [i, 0], [1, most * batch]) for i in range(OBJECT_NUMBERS))
     is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
     single, crowd = is_object * (1.0 - crowd), is_object * crowd
-    down, right = _axis(ymin, ymax, height), _axis(xmin, xmax, width)
+    down, right = axis_of(ymin, ymax, height), axis_of(xmin, xmax, width)
     sizes = [tf.math.log(tf.maximum(extent, LEAST_EXTENT) * (1 / OBJECT_SIZE)) for extent in (ymax - ymin, xmax - xmin)]
     boxes = tf.transpose(concat([down.offsets, right.offsets, *sizes], 0))  # [objects * batch, 4]
     names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
@@ -89,23 +89,23 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
     return Targets(heat, box_map, centres, 1.0 - crowded)
 
 
-def _axis(low: Tensor, high: Tensor, extent: int) -> _Axis:
-    """Return the objects between `low` and `high`, given as fractions of the picture."""
+def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -> Axis:
+    """Return the objects between `low` and `high`, given as fractions of the picture. `least_spread` of a bump is in cells."""
     cells = tf.constant(np.arange(extent, dtype=np.float32).reshape(extent, 1))
     middle = (low + high) * (extent / 2)
     cell = tf.minimum(tf.floor(middle), extent - 1.0)
     apart = cells - cell
-    deviation = tf.maximum(high - low, LEAST_EXTENT) * (SPREAD * extent)
-    return _Axis(
+    deviation = tf.maximum(high - low, max(LEAST_EXTENT, least_spread / (SPREAD * extent))) * (SPREAD * extent)
+    return Axis(
         bumps=tf.exp(apart * apart * (-0.5 / (deviation * deviation))),
         cells=tf.nn.relu(1.0 - tf.abs(apart)),
         # How far a cell's middle is inside, converted to 0 or 1.
-        inside=_is_positive(tf.minimum(cells + 0.5 - low * extent, high * extent - cells - 0.5)),
+        inside=is_positive(tf.minimum(cells + 0.5 - low * extent, high * extent - cells - 0.5)),
         offsets=middle - cell - 0.5,
     )
 
 
-def _is_positive(t: Tensor) -> Tensor:
+def is_positive(t: Tensor) -> Tensor:
     """Return 1 where t > 0, else 0."""
     return tf.minimum(tf.nn.relu(t * SCALE), 1.0)
 
@@ -121,7 +121,7 @@ def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
     low = tf.math.log(1.0 + tf.exp(-tf.abs(logits)))
     minus_log_p, minus_log_q = tf.nn.relu(-logits) + low, tf.nn.relu(logits) + low
     away = 1.0 - targets.heat
-    peak = 1.0 - _is_positive(away)
+    peak = 1.0 - is_positive(away)
     share = away * away
     share = share * share * targets.counted
     heat = peak * q * q * minus_log_p + share * p * p * minus_log_q

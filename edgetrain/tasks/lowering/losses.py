@@ -9,8 +9,9 @@ from typing import Final, Protocol
 
 import tensorflow as tf
 
+from edgetrain.tasks.lowering import centres, regions
 from edgetrain.tasks.lowering.blocks import ImageShape
-from edgetrain.tasks.lowering.centres import BOX_NUMBERS, losses_and_gradient, targets_of
+from edgetrain.tasks.lowering.centres import BOX_NUMBERS, Targets, losses_and_gradient
 from edgetrain.tasks.lowering.ops import SCALE, Tensor, positive
 
 
@@ -101,17 +102,23 @@ FAST_LOSSES: Final[Mapping[str, Loss]] = {
     "squared_hinge": NumberLoss(_squared_hinge),
 }
 
+#: The losses of detectors differ in their targets: functions of the objects, the map's height and width, and the number of classes.
+TARGETS: Final[Mapping[str, Callable[[Tensor, int, int, int], Targets]]] = {
+    "centres": centres.targets_of,
+    "regions": regions.targets_of,
+}
+
 
 class CentreLoss:
     """The loss for a map of centres and boxes, in rows, and objects [batch, most, 6] (`edgetrain.tasks.lowering.centres`)."""
 
-    def __init__(self, shape: ImageShape) -> None:
-        self._shape = shape
+    def __init__(self, shape: ImageShape, name: str) -> None:
+        self._shape, self._targets_of = shape, TARGETS[name]
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
         """See `Loss`."""
         s = self._shape
-        targets = targets_of(y, s.height, s.width, s.channels - BOX_NUMBERS)
+        targets = self._targets_of(y, s.height, s.width, s.channels - BOX_NUMBERS)
         losses, gradient = losses_and_gradient(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]), targets)
         share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
         weight = tf.reshape(mask * (learning_rate * share), [1, 1, s.batch, 1])

@@ -19,7 +19,7 @@ from edgetrain.tasks.lowering.dense import (
     SigmoidBlock,
 )
 from edgetrain.tasks.lowering.depthwise import DepthwiseBlock
-from edgetrain.tasks.lowering.losses import FAST_LOSSES, CentreLoss
+from edgetrain.tasks.lowering.losses import FAST_LOSSES, TARGETS, CentreLoss
 from edgetrain.tasks.lowering.meeting import ConcatMeeting, Meeting, SumMeeting
 from edgetrain.tasks.lowering.network import Network, Part
 from edgetrain.tasks.lowering.pooling import AverageBlock, Pool, PoolBlock
@@ -71,10 +71,10 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
         parts.append(Part(row.sources, meeting, Chain(walk.blocks())))
         ends.append(walk.seen)
     last, image = parts[-1].chain.blocks[-1:], ends[-1].image
-    if loss == "centres":
+    if loss in TARGETS:
         if image is None or not any(isinstance(block, ConvBlock) and not block.relu for block in last):
             raise refused(layers_in_order(model)[-1], "a detector must end in a Conv2D without activation")
-        return Network(parts, CentreLoss(image), image)
+        return Network(parts, CentreLoss(image, loss), image)
     if not any(isinstance(block, DenseBlock | FlattenDenseBlock) for block in last):
         raise refused(layers_in_order(model)[-1], "the model must end in a Dense layer, which gives logits")
     if loss not in FAST_LOSSES:

@@ -20,6 +20,7 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.errors import DataInvalid, ObjectNotFound
+from edgetrain.runtime.frozen import Measured
 from tests.unit.central.conftest import ARN
 from tests.unit.fakes.sagemaker import ENDPOINT
 
@@ -261,3 +262,13 @@ def test_an_execution_that_names_anothers_training_does_not_end_it(central, erro
     )
     assert fail_training(central.stores, request, clock=lambda: 0.0).error == error
     assert central.stores.runs.find(keys.training_file("first", keys.OUTCOME_FILE)) is None
+
+
+@pytest.mark.parametrize(("ap50", "is_good_enough"), [(0.45, False), (0.7, True)])
+def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
+    spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
+    monkeypatch.setattr("edgetrain.central.score_model.measure", lambda *_: Measured({"ap50": ap50, "ap": 0.1}, {}))
+    monkeypatch.setattr("edgetrain.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
+    found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
+    assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
+    assert ("a constant box in every picture has 0.6200" in found.why) != is_good_enough

@@ -10,12 +10,12 @@ from safetensors.numpy import save
 
 import edgetrain.client.federation
 from edgetrain import keys
+from edgetrain.client import detr_weights as weights
 from edgetrain.client import pretrained
 from edgetrain.client.connection import Connection
 from edgetrain.contracts import DetectorInput, DetectorSpec, ServedPointer
 from edgetrain.stores.base import find_record
 from edgetrain.tasks.detr import description as detr
-from edgetrain.tasks.detr import weights
 from edgetrain.tasks.detr.conversion import convert
 from tests.unit.fakes.detr import tiny_weights
 from tests.unit.fakes.sagemaker import ENDPOINT, Bucket, SageMaker

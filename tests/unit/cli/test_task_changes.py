@@ -5,12 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.client import trainings
+from edgetrain.archives import unpack
+from edgetrain.cli.own_tasks import prepare_job
 from edgetrain.client.federation import Federation
 from edgetrain.client.programs import current_program, use_program
 from edgetrain.contracts import ProgramPointer
-from edgetrain.errors import ExtraMissing
-from edgetrain.stores.current_task import read_index, read_program
+from edgetrain.errors import ExtraMissing, UsageError
+from edgetrain.stores.current_task import find_job_archive, read_index, read_program
 from edgetrain.tasks import building
 from tests.unit.cli.conftest import Outcome
 from tests.unit.fakes.federation import play
@@ -154,16 +155,33 @@ def test_without_data_the_import_is_named_with_the_file(
     assert outcome.sentence.endswith(f"import some first (edgetrain data import --task {tmp_path}/stones.py)")
 
 
-def test_a_training_job_has_no_file_of_this_machine(
-    edgetrain_: Edgetrain, federation: Federation, file: Path, monkeypatch: pytest.MonkeyPatch
+def uploaded_file(federation: Federation, folder: Path) -> str:
+    """Return the source that a training job would get."""
+    unpack(federation.models.get(find_job_archive(federation.models, program(federation))), folder)
+    return (folder / "sources" / "my flowers.py").read_text()
+
+
+def test_a_training_job_gets_the_file_as_it_is_now_or_by_name_as_it_was(
+    federation: Federation, file: Path, tmp_path: Path
 ) -> None:
-    central = trainings.Trainings(federation.runs, federation.executions, None, federation.data)  # type: ignore[arg-type]
-    monkeypatch.setattr(trainings, "connect_trainings", lambda _: central)
-    for words in (("train",), ("feedback", "retrain")):
-        for name in (str(file), "flowers"):
-            outcome = edgetrain_(*words, "--task", name)
-            assert outcome.code == 2
-            assert f"task {name} is defined in a file, which a training job cannot read" in outcome.sentence
+    imported = file.read_text()
+    edit(file, "Dense(16", "Dense(64")
+    assert prepare_job(lambda: federation, "flowers") == "flowers"
+    assert uploaded_file(federation, tmp_path / "before") == imported
+    assert prepare_job(lambda: federation, str(file)) == "flowers"
+    assert uploaded_file(federation, tmp_path / "after") == file.read_text()
+
+
+def test_a_file_that_an_earlier_version_imported_is_uploaded_for_its_first_training(
+    federation: Federation, file: Path, tmp_path: Path
+) -> None:
+    del federation.models.objects[find_job_archive(federation.models, program(federation))]
+    with pytest.raises(
+        UsageError, match="needs the file of task flowers, which was not uploaded: train with --task FILE"
+    ):
+        prepare_job(lambda: federation, "flowers")
+    prepare_job(lambda: federation, str(file))
+    assert uploaded_file(federation, tmp_path / "job") == file.read_text()
 
 
 def test_a_run_by_name_reports_that_the_file_has_changed(

@@ -46,6 +46,7 @@ class ToyProgram:
         rng: np.random.Generator,
         *,
         deadline: float,
+        adam: None = None,
         clock: Callable[[], float],
     ) -> Outcome:
         self.calls += 1

@@ -32,7 +32,7 @@ def replace_builds(monkeypatch: pytest.MonkeyPatch) -> list[str]:
             raise LayerNotSupported("layer 'dropout' (Dropout): it has no lowering")
         name = building.chosen_model(of, model)
         models.append(name)
-        spec = building.task_spec(of, name, ())
+        spec = building.task_spec(of.with_model(name), name, ())
         files = {
             keys.PROGRAM_FILE: f"{name} of {task_sha256(of)}".encode(),
             keys.WEIGHTS_FILE: b"weights",

@@ -46,3 +46,8 @@ def test_without_a_schedule_a_cohort_names_no_rate() -> None:
     assert scheduled(0.5, None, 3, 10) is None
     assert scheduled(0.5, Schedule(name="constant"), 3, 10) == 0.5
     assert scheduled(0.5, Schedule(name="step", gamma=0.5, every=1), 3, 10) == 0.125
+
+
+def test_a_warm_up_multiplies_the_first_rounds() -> None:
+    rising = Schedule(name="exponential", gamma=0.5, warm_up=4)
+    assert [factor(rising, number, 10) for number in (1, 2, 4, 5)] == [1 / 4, 1 / 4, 1 / 8, 1 / 16]

@@ -269,6 +269,8 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     without_effect = {"contracts", "errors", "installation", "keys", "limits", "user_cache"}
     without_effect |= {"runtime.engines", "runtime.examples", "runtime.program", "federated.input_sentences"}
     without_effect |= {"reading.source_lines", "tasks.built_programs", "tasks.own", "tasks.silence"}
+    # These find and pack the pretrained detector, whose checksum is in tasks/objects.py.
+    without_effect |= {"application.files", "application.npm", "archives"}
     root = Path(built_programs.edgetrain.__file__).parent
     files = (path.relative_to(root.parent) for part in built_programs.SOURCES for path in root.glob(part))
     sources = {".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.suffix == ".py"}

@@ -36,7 +36,7 @@ def objects_of(*names: str) -> np.ndarray:
     return np.array(rows, np.float32)
 
 
-def plain_targets(rows, cells=CELLS):
+def plain_targets(rows, cells=CELLS, least_spread=0):
     """Return heat map, boxes by cell, and cells in a crowd for one picture, with explicit loops."""
     heat, boxes, crowded = np.zeros((cells, cells, CLASSES)), {}, np.zeros((cells, cells))
     y, x = np.mgrid[:cells, :cells]
@@ -50,7 +50,7 @@ def plain_targets(rows, cells=CELLS):
         height, width = ymax - ymin, xmax - xmin
         middle = (ymin + ymax) / 2 * cells, (xmin + xmax) / 2 * cells
         cell = tuple(min(int(coordinate), cells - 1) for coordinate in middle)
-        spread = 0.54 / 6 * np.array([height, width]) * cells
+        spread = np.maximum(0.54 / 6 * np.array([height, width]) * cells, least_spread)
         bump = np.exp(-((y - cell[0]) ** 2) / (2 * spread[0] ** 2) - (x - cell[1]) ** 2 / (2 * spread[1] ** 2))
         heat[..., int(label)] = np.maximum(heat[..., int(label)], bump)
         offsets = [middle[0] - cell[0] - 0.5, middle[1] - cell[1] - 0.5]

@@ -142,16 +142,16 @@ def test_features_are_computed_once_for_all_epochs_and_rounds(built, monkeypatch
     y = {"y": np.arange(9) % CLASSES}
     x = rng.random((9, *SHAPE), np.float32) + y["y"].astype(np.float32).reshape(-1, 1, 1, 1)
     computed, compute = [], program._features._computed
-    monkeypatch.setattr(program._features, "_computed", lambda *given: computed.append(1) or compute(*given))
+    monkeypatch.setattr(program._features, "_computed", lambda x, rows: computed.extend(rows) or compute(x, rows))
     first = program.train(base, x, y, built.spec.client, np.random.default_rng(0), deadline=None)
     again = program.train(base, x, y, built.spec.client, np.random.default_rng(0), deadline=None)
     assert first.steps == 9
     assert program.loss(first.weights, x, y) < program.loss(base, x, y)
     for name, array in first.weights.items():
         np.testing.assert_array_equal(array, again.weights[name])
-    assert len(computed) == 1
+    assert sorted(computed) == list(range(9))
     program.infer(base, x + 1)
-    assert len(computed) == 2
+    assert len(computed) == 2 * 9
 
 
 def test_a_deadline_may_come_before_the_features(built):

@@ -8,13 +8,14 @@ from keras import Input, Sequential, layers
 
 from edgetrain.errors import TrainingJobInvalid
 from edgetrain.tasks.variables import program_weights, statistics_of
-from training_jobs.fitting import _Job
+from training_jobs.learner import Learner
 
 
 def job():
-    made = object.__new__(_Job)
+    made = object.__new__(Learner)
     made.model = Sequential([Input((3,)), layers.BatchNormalization(name="norm"), layers.Dense(2, name="logits")])
-    made.spec = SimpleNamespace(statistics=statistics_of(made.model))
+    made.spec = SimpleNamespace(statistics=statistics_of(made.model), constants=0)
+    made.tuned = []
     return made
 
 

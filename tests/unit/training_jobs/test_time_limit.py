@@ -4,14 +4,14 @@ import os
 import signal
 import time
 
-from training_jobs import fitting
+from training_jobs.learner import Learner
 
 
 class SlowEpochs:
     """Each epoch takes 40 seconds of the job's clock. `ended_in` is the epoch in which SageMaker signals the time limit."""
 
     def __init__(self, monkeypatch, ended_in=None):
-        self.now, train = time.time(), fitting._Job.epoch
+        self.now, train = time.time(), Learner.epoch
 
         def epoch(job, number):
             self.now += 40
@@ -19,7 +19,7 @@ class SlowEpochs:
                 os.kill(os.getpid(), signal.SIGTERM)
             return train(job, number)
 
-        monkeypatch.setattr(fitting._Job, "epoch", epoch)
+        monkeypatch.setattr(Learner, "epoch", epoch)
         monkeypatch.setattr("training_jobs.time_limit.time.time", lambda: self.now)
 
 

@@ -20,6 +20,7 @@ from training_jobs.checkpoints import Checkpoints
 from training_jobs.fitting import CORRECTED_SHARE, more_often, split
 from training_jobs.folders import BASE_VARIABLE, DEFAULT_BASE, JobFolders
 from training_jobs.hyperparameters import Hyperparameters
+from training_jobs.learner import LOSSES_AT_ONCE
 from training_jobs.outputs import FROZEN_GRAPH, KERAS_FILE, SAVED_MODEL
 
 
@@ -44,7 +45,7 @@ def test_the_measured_loss_is_the_mean_of_all_examples(tmp_path):
     task = get_task("digits")
     data, wanted = task.load(), Hyperparameters(task="digits", epochs=1, batch_size=50)
     assert len(data.test_y) % wanted.batch_size, "the last batch is filled up"
-    assert len(data.test_y) > 2 * fitting.LOSSES_AT_ONCE
+    assert len(data.test_y) > 2 * LOSSES_AT_ONCE
     fitted = fitting.fit(task, "mlp", data, wanted, tmp_path, print)
     logits = np.asarray(fitted.model(data.test_x), np.float64)
     losses = np.log(np.exp(logits).sum(1)) - logits[np.arange(len(logits)), data.test_y.astype(int)]
@@ -139,11 +140,11 @@ SEVERAL_DEVICES = """
 import sys
 import tensorflow as tf
 
-from training_jobs import fitting, train
+from training_jobs import learner, train
 
 (processor,) = tf.config.list_physical_devices("CPU")
 tf.config.set_logical_device_configuration(processor, [tf.config.LogicalDeviceConfiguration()] * 2)
-fitting.gpus = lambda: ["CPU:0", "CPU:1"]
+learner.gpus = lambda: ["CPU:0", "CPU:1"]
 sys.exit(train.main())
 """
 

@@ -13,6 +13,14 @@ export interface Settings {
   readonly learningRate: number;
   readonly proximalMu: number;
   readonly clipNorm: number | null;
+  /** True if the global model and the update also have Adam's second moments (`edgetrain/federated/moments.py`). */
+  readonly sharedMoments: boolean;
+}
+
+/** The second moments with which a client begins round `round`: the root for each learned tensor. */
+export interface Moments {
+  readonly roots: readonly Float32Array[];
+  readonly round: number;
 }
 
 /** The functions of a training program that a step needs. */
@@ -46,6 +54,8 @@ export interface Outcome {
   /** Mean loss over all steps and their examples, measured before each step. */
   readonly loss: number;
   readonly steps: number;
+  /** The roots of Adam's second moments after the training, if it began with some. */
+  readonly roots: readonly Float32Array[];
 }
 
 /** The loss became NaN or infinite. */
@@ -63,10 +73,14 @@ export async function train(
   settings: Settings,
   draws: Draws,
   onStep: (step: Step) => void = () => undefined,
+  moments?: Moments,
 ): Promise<Outcome> {
   const weights = base.map((tensor) => tensor.slice());
   const adam = settings.optimizer === "adam" ? new Adam(base.filter((_, index) => program.isLearned(index))) : null;
   const steps = stepsOf(examples, settings);
+  if (moments !== undefined) {
+    adam?.continueFrom(moments.roots, (moments.round - 1) * steps);
+  }
   let [step, sum, seen] = [0, 0, 0];
   for (const rows of batches(examples, settings, draws)) {
     const loss = await takeStep(program, weights, base, rows, settings, adam, draws);
@@ -78,7 +92,7 @@ export async function train(
     seen += rows.length;
     onStep({ loss, step, steps });
   }
-  return { weights, loss: sum / seen, steps };
+  return { weights, loss: sum / seen, steps, roots: (moments && adam?.roots()) ?? [] };
 }
 
 /** Yield the row numbers of each batch. The last batch of an epoch may be smaller. */
@@ -190,6 +204,7 @@ function clip(sums: readonly Float32Array[], longest: number): void {
 class Adam {
   readonly #moments: readonly { readonly first: Float32Array; readonly second: Float32Array }[];
   #steps = 0;
+  #earlier = 0;
 
   constructor(weights: readonly Float32Array[]) {
     this.#moments = weights.map(({ length }) => ({
@@ -198,10 +213,29 @@ class Adam {
     }));
   }
 
+  /** Begin with second moments that count as the mean of `earlier` steps. */
+  continueFrom(roots: readonly Float32Array[], earlier: number): void {
+    this.#earlier = earlier;
+    const correction = this.#correction();
+    for (const [tensor, { second }] of this.#moments.entries()) {
+      second.set((roots[tensor] as Float32Array).map((root) => root * root * correction));
+    }
+  }
+
+  /** Return the root of each tensor's bias-corrected second moment. */
+  roots(): Float32Array[] {
+    const correction = this.#correction();
+    return this.#moments.map(({ second }) => second.map((square) => Math.sqrt(square / correction)));
+  }
+
+  #correction(): number {
+    return 1 - BETA_2 ** (this.#earlier + this.#steps);
+  }
+
   /** Replace gradients by Adam's steps, in place. */
   toSteps(gradients: readonly Float32Array[], learningRate: number): void {
     this.#steps += 1;
-    const rate = Math.fround((learningRate * Math.sqrt(1 - BETA_2 ** this.#steps)) / (1 - BETA_1 ** this.#steps));
+    const rate = Math.fround((learningRate * Math.sqrt(this.#correction())) / (1 - BETA_1 ** this.#steps));
     const [one, two] = [Math.fround(1 - BETA_1), Math.fround(1 - BETA_2)];
     for (const [tensor, { first, second }] of this.#moments.entries()) {
       const step = gradients[tensor] as Float32Array;

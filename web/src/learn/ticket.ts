@@ -104,5 +104,6 @@ export function parseSettings(value: unknown): Settings {
     learningRate: of("learning_rate"),
     proximalMu: of("proximal_mu"),
     clipNorm: orNull("clip_norm"),
+    sharedMoments: settings["shared_moments"] === true,
   };
 }

@@ -12,6 +12,8 @@ import type { Ticket } from "./ticket";
 
 /** Number of bars in a tensor's histogram. */
 export const BARS = 15;
+/** Prefix of the tensors with Adam's second moments (`MOMENTS` in `edgetrain/contracts/tasks.py`). */
+const MOMENTS = "adam//";
 
 export interface Job {
   readonly ticket: Ticket;
@@ -59,13 +61,18 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
   const started = performance.now();
   const spec = parseProgramSpec(JSON.parse(new TextDecoder().decode(job.spec)));
   const tensors = decode(job.weights);
-  const base = spec.weights.map(({ name, shape }) => {
+  const moments = (ticket.settings.sharedMoments ? spec.weights : [])
+    .filter(({ name }) => !spec.statistics.includes(name))
+    .map(({ name, shape }) => ({ name: MOMENTS + name, shape }));
+  const exchanged = [...spec.weights, ...moments];
+  const global = exchanged.map(({ name, shape }) => {
     const tensor = tensors.get(name);
     if (tensor?.shape.join() !== shape.join()) {
       throw new Error(`the weights have no ${name} of [${shape}]`);
     }
     return tensor.values;
   });
+  const [base, roots] = [global.slice(0, spec.weights.length), global.slice(spec.weights.length)];
   const program = await Program.load(job.program, spec, examples);
   try {
     /** Return a model's accuracy. If its statistics are not shared, they are computed from the examples here. */
@@ -76,14 +83,16 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
     };
     const before = await accuracy(base);
     const draws = new Draws(ticket.seed, ticket.round, ticket.client);
-    const outcome = await train(program, base, examples.y.length, ticket.settings, draws, onStep);
+    const shared = roots.length > 0 ? { roots, round: ticket.round } : undefined;
+    const outcome = await train(program, base, examples.y.length, ticket.settings, draws, onStep, shared);
     const after = await accuracy(outcome.weights);
-    const delta = spec.weights.map(({ name, shape }, index): Tensor => {
-      const values = outcome.weights[index] as Float32Array;
+    const trained = [...outcome.weights, ...outcome.roots];
+    const delta = exchanged.map(({ name, shape }, index): Tensor => {
+      const values = trained[index] as Float32Array;
       if (ticket.keepsStatistics && !program.isLearned(index)) {
         values.fill(0);
       } else {
-        subtract(values, base[index] as Float32Array);
+        subtract(values, global[index] as Float32Array);
       }
       return { name, shape, values };
     });
@@ -95,7 +104,8 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
     const sent = delta.map(sentTensor);
     const room = ticket.maxSummed / examples.y.length; // statistics have the magnitude of the data, so their limit is larger
     const excessive = sent.find(
-      ({ name, most }) => !(most <= (spec.statistics.includes(name) ? room : ticket.maxAbsDelta)),
+      ({ name, most }) =>
+        !(most <= (spec.statistics.includes(name) || name.startsWith(MOMENTS) ? room : ticket.maxAbsDelta)),
     );
     checkBounds(excessive, normOf(delta.map(({ values }) => values)), ticket);
     return {

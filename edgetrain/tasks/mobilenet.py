@@ -1,0 +1,79 @@
+"""The MobileNetV2 inside the pretrained detector `objects`, as a frozen Keras model. Importing this module imports TensorFlow.
+
+The detector's file has its batch normalisation folded into the convolutions, so the network has only convolutions and sums.
+"""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+from ai_edge_litert import schema_py_generated as schema
+from keras import Input, Model, layers
+
+from edgetrain import keys
+from edgetrain.tasks import objects
+from edgetrain.tasks.half_precision import CONVOLUTIONS, operator_of
+
+#: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
+OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
+ACTIVATIONS: Final = {schema.ActivationFunctionType.NONE: None, schema.ActivationFunctionType.RELU6: "relu6"}
+NOTICE: Final = (
+    "This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n"
+)
+
+Float32 = npt.NDArray[np.float32]
+
+
+def network(side: int) -> Any:
+    """Return the model of `edgetrain.tasks.backbones.mobilenet`.
+
+    Raises:
+        PackageMissing: the pretrained detector is not installed.
+    """
+    files = objects.pretrained_files()
+    picture = Input((side, side, 3))
+    scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(picture)
+    maps = [
+        layers.Rescaling(1 / OUTPUTS[number], name=f"map{number}")(output)
+        for number, output in _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled)
+        if number in OUTPUTS
+    ]
+    fine, middle, deeper, coarse = maps
+    model = Model(picture, [fine, layers.Concatenate(name="middle")([middle, deeper]), coarse], name="backbone")
+    model.trainable = False
+    model.licence = NOTICE.encode() + files[keys.LICENSE_FILE]
+    return model
+
+
+def _outputs(file: Any, picture: Any) -> Iterator[tuple[int, Any]]:
+    """Build the file's layers up to the last of OUTPUTS, and yield the number and the output of each."""
+    (graph,) = file.subgraphs
+    tensors, constants, number = {graph.inputs[0]: picture}, dict[int, Float32](), 0
+    for operator in graph.operators:
+        code, (first, *others), (result,) = operator_of(file, operator), operator.inputs, operator.outputs
+        if code == schema.BuiltinOperator.DEQUANTIZE:
+            stored = graph.tensors[first]
+            constants[result] = file.buffers[stored.buffer].data.view("<f2").reshape(stored.shape).astype(np.float32)
+        if code == schema.BuiltinOperator.ADD:
+            tensors[result] = layers.Add(name=f"layer{number}")([tensors[first], tensors[others[0]]])
+        elif code in CONVOLUTIONS:
+            kernel, bias = (constants[place] for place in others)
+            layer = _convolution(code, operator.builtinOptions, kernel, f"layer{number}")
+            tensors[result] = layer(tensors[first])
+            layer.set_weights([kernel.transpose(1, 2, 3, 0), bias])
+        else:  # not a layer of the backbone
+            continue
+        yield number, tensors[result]
+        number += 1
+        if number > max(OUTPUTS):
+            return
+
+
+def _convolution(code: int, options: Any, kernel: Float32, name: str) -> Any:
+    """Return the layer for a kernel in LiteRT's order of axes: filters, height, width, channels."""
+    activation = ACTIVATIONS[options.fusedActivationFunction]
+    settings = {"strides": options.strideH, "padding": "same", "activation": activation, "name": name}
+    if code == schema.BuiltinOperator.CONV_2D:
+        return layers.Conv2D(len(kernel), kernel.shape[1], kernel_initializer="zeros", **settings)
+    return layers.DepthwiseConv2D(kernel.shape[1], depthwise_initializer="zeros", **settings)

@@ -1,0 +1,61 @@
+"""The constant box, and the choice of a score threshold."""
+
+import numpy as np
+import pytest
+
+from edgetrain.detection.baselines import constant_boxes, constant_metrics, worse_than_constant
+from edgetrain.detection.centres import with_mirrored
+from edgetrain.detection.detections import Detection
+from edgetrain.detection.scoring import best_threshold
+
+LEFT, RIGHT, NOBODY = (0.0, 0.0, 0.25, 0.5), (0.75, 0.0, 1.0, 0.5), (-1, 0, 0, 0, 0, 0)
+
+
+def pictures(*boxes):
+    return np.array([[(0, *box, 0), NOBODY] for box in boxes], np.float32)
+
+
+def test_a_constant_box_finds_objects_that_are_always_in_one_place():
+    assert constant_metrics(pictures(*[LEFT] * 6), ("a",)) == {"constant_ap50": pytest.approx(1)}
+
+
+def test_no_picture_gets_a_box_from_its_own_objects():
+    assert constant_boxes(pictures(LEFT, RIGHT)) == [(Detection(0, 1.0, *RIGHT),), (Detection(0, 1.0, *LEFT),)]
+    assert constant_metrics(pictures(LEFT), ("a",)) == {"constant_ap50": 0}
+
+
+@pytest.mark.parametrize(("ap50", "is_worse"), [(0.45, True), (0.62, True), (0.63, False)])
+def test_a_detector_has_to_beat_the_constant_box(ap50, is_worse):
+    assert (worse_than_constant({"ap50": ap50, "constant_ap50": 0.62}) is not None) == is_worse
+
+
+def test_versions_without_a_constant_box_are_not_judged():
+    assert worse_than_constant({"ap50": 0.0}) is None
+
+
+def test_the_threshold_is_in_the_middle_between_the_right_and_the_wrong_detections():
+    found = [[Detection(0, 0.605, *LEFT), Detection(0, 0.195, *RIGHT)], [Detection(0, 0.8, *LEFT)]]
+    assert best_threshold(found, pictures(LEFT, LEFT), ("a",)) == 0.4
+
+
+def test_a_wrong_detection_is_accepted_for_several_right_ones():
+    found = [
+        [Detection(0, 0.155, *LEFT)],
+        [Detection(0, 0.155, *LEFT)],
+        [Detection(0, 0.9, *LEFT), Detection(0, 0.5, *RIGHT)],
+    ]
+    assert best_threshold(found, pictures(LEFT, LEFT, LEFT), ("a",)) == 0.1
+
+
+@pytest.mark.parametrize("found", [[], [Detection(0, 0.9, *RIGHT)]])
+def test_without_a_right_detection_there_is_no_threshold(found):
+    assert best_threshold([found], pictures(LEFT), ("a",)) is None
+
+
+def test_mirrored_objects_follow_the_others():
+    np.testing.assert_array_equal(with_mirrored(pictures(LEFT))[:, 0], pictures(LEFT, RIGHT)[:, 0])
+
+
+def test_one_doubtful_object_among_many_does_not_pull_the_threshold_to_its_score():
+    found = [[Detection(0, 0.805, *LEFT)]] * 29 + [[Detection(0, 0.075, *LEFT)]]
+    assert best_threshold(found, pictures(*[LEFT] * 30), ("a",)) == 0.43

@@ -1,0 +1,120 @@
+"""A task's own defaults for a run, and Adam's second moments as tensors of a round."""
+
+import re
+
+import numpy as np
+import pytest
+
+from edgetrain import keys
+from edgetrain.contracts import MOMENTS, ClientSettings, RunDefaults, RunRecord
+from edgetrain.errors import InvalidRunInput, RunInputDiffers
+from edgetrain.federated import weights
+from edgetrain.federated.input_checks import parse_input
+from edgetrain.reporting.reproduce import federate_command
+from edgetrain.runtime.steps import Adam
+from tests.unit.fakes.programs import SPEC
+from tests.unit.rounds.conftest import RUN, put_program
+
+SHARING = ClientSettings(optimizer="adam", shared_moments=True)
+OWN = SPEC.model_copy(update={"client": SHARING, "run_defaults": RunDefaults(rounds=60, momentum=0.5)})
+AGAINST = {
+    "privacy": {"privacy": {"noise_multiplier": 1.0, "clip_norm": 1.0}},
+    "secure_aggregation": {"secure_aggregation": True},
+    "median": {"strategy": {"name": "median"}},
+    "max_update_norm": {"max_update_norm": 5.0},
+    "norm_statistics": {"norm_statistics": "local"},
+}
+
+
+@pytest.fixture
+def world(federation):
+    put_program(federation.stores, "own", made=OWN)
+    return federation
+
+
+def record(world) -> RunRecord:
+    return world.record(keys.run_record(RUN), RunRecord)
+
+
+@pytest.mark.parametrize(
+    ("given", "wanted"),
+    [
+        ({}, (60, "fedavgm", 0.5, 1.0)),
+        ({"rounds": 10, "strategy": {"name": "fedavg"}}, (10, "fedavg", None, 1.0)),
+        ({"strategy": {"server_learning_rate": 2}}, (60, "fedavgm", 0.5, 2.0)),
+    ],
+)
+def test_the_tasks_defaults_fill_what_the_input_leaves_out(world, given, wanted):
+    world.start(**given)
+    world.start("again", run_id=RUN, **given)  # the same input resumes the run
+    found = record(world).input
+    assert (found.rounds, found.strategy.name, found.strategy.momentum, found.strategy.server_learning_rate) == wanted
+    assert world.ledger.run(RUN).rounds == wanted[0]
+    assert f"--strategy {wanted[1]}" in federate_command(found, record(world).defaults)
+
+
+def test_the_general_default_is_another_input(world):
+    world.start()
+    with pytest.raises(RunInputDiffers, match="rounds was 60, now 10"):
+        world.start("again", run_id=RUN, rounds=10)
+
+
+def test_moments_are_averaged_exactly_and_take_no_step_of_the_strategy(world):
+    world.start(strategy={"server_learning_rate": 2})
+    world.select()
+    first = weights.decode(world.model(0))
+    assert list(first) == ["kernel", "bias", f"{MOMENTS}kernel", f"{MOMENTS}bias"]
+    assert not first[f"{MOMENTS}kernel"].any()
+    members = world.cohort_record().clients
+    for number, member in enumerate(members):
+        delta = {
+            name: np.full_like(values, 100 * number if MOMENTS in name else 0.25) for name, values in first.items()
+        }
+        world.send(member.client, weights.encode(delta, world.metadata(member.client)))
+    for tile in world.seal():
+        world.aggregate(tile)
+    world.close()
+    after = weights.decode(world.model(1))
+    mean = np.average(100 * np.arange(len(members)), weights=[member.num_examples for member in members])
+    np.testing.assert_array_equal(after[f"{MOMENTS}bias"], np.float32([mean, mean]))
+    np.testing.assert_array_equal(after["bias"], first["bias"] + np.float32(0.5))
+
+
+@pytest.mark.parametrize("name", AGAINST)
+def test_moments_are_refused_where_they_cannot_be_shared_and_a_tasks_default_does_not_apply(name):
+    with pytest.raises(InvalidRunInput, match=rf"client\.shared_moments is true: expected false.* {name}"):
+        parse_input({"task": "toy", "client": {"shared_moments": True}, **AGAINST[name]})
+    assert not parse_input({"task": "toy", **AGAINST[name]}).client_settings(SHARING).shared_moments
+
+
+@pytest.mark.parametrize(
+    ("client", "sentence"),
+    [
+        ({"shared_moments": True, "optimizer": "sgd"}, "expected client.optimizer adam, not sgd"),
+        ({"mirror": True}, "task 'toy', which is not a detector"),
+    ],
+)
+def test_a_setting_without_an_effect_is_refused(world, client, sentence):
+    with pytest.raises(InvalidRunInput, match=re.escape(sentence)):
+        world.start(client=client)
+
+
+def test_adam_continues_from_its_roots_with_the_second_moments_that_it_had():
+    gradients = np.random.default_rng(0).standard_normal((7, 5)).astype(np.float32)
+    whole, before, after = (Adam([(5,)]) for _ in range(3))
+    for number, gradient in enumerate(gradients):
+        if number == 4:
+            after.continue_from(before.roots(), 4)
+        for adam in (whole, before if number < 4 else after):
+            adam.turn([gradient.copy()], 0.1)
+    ages = 0.999 ** np.arange(6, -1, -1)
+    np.testing.assert_allclose(after.roots()[0], np.sqrt(np.average(gradients**2, 0, ages)), rtol=1e-4)
+    np.testing.assert_allclose(after.roots()[0], whole.roots()[0], rtol=1e-6)
+
+
+@pytest.mark.parametrize(
+    ("sizes", "per_round", "momentum"),
+    [([30], 1, 0), ([30] * 4, 4, 0.5), ([30] * 100, 4, 0.5), ([30] * 100, 100, 0.75), ([1000, 1, 1, 1], 4, 0)],
+)
+def test_few_or_unequal_clients_get_less_momentum(sizes, per_round, momentum):
+    assert RunDefaults(rounds=1, momentum=0.75).for_cohorts(sizes, per_round).momentum == momentum

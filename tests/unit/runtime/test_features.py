@@ -1,0 +1,63 @@
+"""The cache of features, with frozen layers that double their input."""
+
+import numpy as np
+import pytest
+
+from edgetrain import limits
+from edgetrain.contracts import TensorSpec
+from edgetrain.runtime.features import Features
+from tests.unit.fakes.programs import SPEC
+
+SHAPE, ROW_BYTES = (2, 3, 1), 24
+PICTURES = SPEC.model_copy(update={"x": TensorSpec(name="x", shape=SHAPE)})
+FROZEN = PICTURES.model_copy(update={"features": TensorSpec(name="features", shape=SHAPE)})
+
+
+class Doubling:
+    """An interpreter that counts its calls."""
+
+    calls = 0
+
+    def get_signature_runner(self, name):
+        self.calls += 1
+        return lambda x: {"features": 2 * x}
+
+
+def pictures(count, seed=0):
+    return np.random.default_rng(seed).integers(0, 256, (count, *SHAPE), np.uint8)
+
+
+@pytest.mark.parametrize(("spec", "factor"), [(PICTURES, 1.0), (FROZEN, 2.0)])
+def test_later_rows_are_the_mirrored_pictures(spec, factor):
+    x = pictures(5)
+    found = Features(Doubling(), spec).of(x, mirrored=True)(np.array([6, 1, 9]))
+    np.testing.assert_array_equal(found, factor * np.stack([x[1, :, ::-1], x[1], x[4, :, ::-1]]))
+    np.testing.assert_array_equal(x, pictures(5))
+
+
+def test_features_beyond_the_memory_are_computed_once_too(monkeypatch):
+    monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
+    layers = Doubling()
+    features, clients = Features(layers, FROZEN), [pictures(4, seed) for seed in range(10)]
+    for x in clients * 3:
+        np.testing.assert_array_equal(features.of(x)(np.arange(4)), 2.0 * x)
+    assert layers.calls == len(clients)
+
+
+def test_a_full_cache_never_returns_another_clients_features():
+    rng, features = np.random.default_rng(1), Features(Doubling(), FROZEN, most_bytes=20 * ROW_BYTES)
+    clients = [pictures(count, count) for count in (1, 2, 3, 5, 7, 9, 19, 20, 33)]
+    for number in rng.integers(len(clients), size=500):
+        x = clients[number]
+        rows = rng.permutation(len(x))
+        np.testing.assert_array_equal(features.of(x)(rows), 2.0 * x[rows])
+
+
+def test_only_the_needed_batches_are_computed_and_none_is_wasted():
+    layers, x = Doubling(), pictures(12)
+    seen = Features(layers, FROZEN).of(x)
+    seen(np.array([7]))
+    assert layers.calls == 1
+    for row in [*range(12)] * 2:
+        np.testing.assert_array_equal(seen(np.array([row])), 2.0 * x[[row]])
+    assert layers.calls == 12 // FROZEN.program_batch

@@ -1,0 +1,176 @@
+"""A task's Keras model with its optimiser: trains an epoch, measures, and has the state that a checkpoint keeps."""
+
+import math
+import os
+from collections.abc import Mapping
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import limits
+from edgetrain.contracts import TaskSpec
+from edgetrain.detection.centres import with_mirrored
+from edgetrain.errors import TrainingJobInvalid
+from edgetrain.runtime.evaluation import scores_of
+from edgetrain.runtime.features import Features, Seen
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.building import program_spec
+from edgetrain.tasks.calls import build_model
+from training_jobs.hyperparameters import Hyperparameters
+
+#: Steps until the learning rate reaches its maximum, but at most a tenth of all steps.
+WARM_UP_STEPS: Final = 100
+#: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
+LOSSES_AT_ONCE: Final = 128
+
+Array = npt.NDArray[Any]
+
+
+class Learner:
+    """The model with its optimiser, and the training examples `x` and `y`, of which an epoch has these `rows`.
+
+    If the model begins with frozen layers, their output is computed once, and only the rest of the model is called in a step.
+    """
+
+    def __init__(self, task: Task, name: str, x: Array, y: Array, rows: Array, wanted: Hyperparameters) -> None:
+        import keras
+        import tensorflow as tf
+
+        from edgetrain.tasks.exporting import seeded
+        from edgetrain.tasks.tuning import TuningAdam, unfreeze
+
+        tf.config.experimental.enable_op_determinism()
+        devices = gpus()
+        strategy = tf.distribute.MirroredStrategy(devices) if len(devices) > 1 else tf.distribute.get_strategy()
+        replicas = strategy.num_replicas_in_sync
+        self._size, self._x, self._y, self._wanted, self._rows = wanted.batch_size * replicas, x, y, wanted, rows
+        steps = wanted.epochs * -(-len(rows) // self._size)
+        warm_up = min(WARM_UP_STEPS, steps // 10)
+        highest = wanted.learning_rate * replicas
+        rate = keras.optimizers.schedules.CosineDecay(
+            highest / (warm_up + 1), steps - warm_up, warmup_target=highest, warmup_steps=warm_up
+        )
+
+        def loss(labels: Any, answers: Any) -> Any:
+            """Compute the loss of a batch. The losses need its size; if Keras does not know it, it is one device's batch."""
+            size = answers.shape[0] or wanted.batch_size
+            shape = self.model.output_shape[1:]  # Keras drops the axis of a single column
+            return self._loss(tf.ensure_shape(labels, [size, *labels.shape[1:]]), tf.reshape(answers, [size, *shape]))
+
+        def on_every_device() -> Any:
+            with strategy.scope():
+                return build_model(task, name)
+
+        self.model = seeded(on_every_device, wanted.seed)
+        self._loss = self.model.loss
+        #: The variables of pretrained layers that learn.
+        self.tuned = unfreeze(self.model) if wanted.tune_backbone else []
+        with strategy.scope():
+            self.spec, halves = program_spec(task, name, self.model)
+            self._head = self.model if halves is None else halves.head
+            self._head.compile(TuningAdam(rate, self.tuned, global_clipnorm=task.client.clip_norm), loss)
+            self._head.optimizer.build(self._head.trainable_variables)
+        front = None if halves is None else _interpreter(halves.front, self.spec)
+        self._trained, self._measured = (Features(front, self.spec, limits.JOB_FEATURES_BYTES) for _ in range(2))
+        #: The features and the labels of all views of the training examples.
+        self._views: tuple[Seen, Array] | None = None
+
+    def begin_with(self, base: Mapping[str, Array]) -> None:
+        """Load the weights of another training."""
+        if not base:
+            return
+        from edgetrain.tasks.variables import program_variables
+
+        variables = program_variables(self.model)
+        shapes = {name: tuple(variable.shape) for name, variable in variables.items()}
+        # Versions of earlier releases have no statistics: in this case the new model's start from scratch.
+        tuned = {id(variable) for variable in self.tuned}
+        optional = {*self.spec.statistics, *(name for name, variable in variables.items() if id(variable) in tuned)}
+        shapes = {name: shape for name, shape in shapes.items() if name in base or name not in optional}
+        if {name: array.shape for name, array in base.items()} != shapes:
+            more = self.spec.constants and base.keys() > shapes.keys()
+            advice = ": if its backbone was tuned, train with tune_backbone again" if more else ""
+            raise TrainingJobInvalid(f"the base version's weights belong to another model, or to other classes{advice}")
+        for name in shapes:
+            variables[name].assign(base[name])
+
+    def epoch(self, number: int) -> float:
+        """Train on all examples once; return the mean loss."""
+        from training_jobs.batches import batches_of_epoch, batches_of_features, with_views
+
+        wanted, is_detector = self._wanted, self.spec.kind == "detection"
+        epoch, mirror = (self._rows, self._size, wanted.seed, number), wanted.mirror and is_detector
+        if self.spec.features is None:
+            batches = batches_of_epoch(self._x, self._y, *epoch, pictures=is_detector, mirror=mirror)
+        else:
+            if self._views is None:
+                x, y = with_views(self._x, self._y, wanted.seed) if is_detector else (self._x, self._y)
+                self._views = self._trained.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
+            batches = batches_of_features(*self._views, self.spec.seen.shape, len(self._y), *epoch)
+        return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
+
+    def measured(self, part: str, x: Array, y: Array) -> dict[str, float]:
+        """Return the loss and the task's metrics on a part of the data."""
+        size = self._wanted.batch_size
+        answers, filled = self.answers(x), _filled(len(x), size)
+        step = size * max(1, LOSSES_AT_ONCE // size)
+        parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
+        losses = np.concatenate([np.asarray(self._loss(y[rows], answers[rows])) for rows in parts])
+        scores = {"loss": float(losses[: len(x)].mean())}
+        if math.isfinite(scores["loss"]):
+            scores |= scores_of(self.spec, answers, y, self._own_metrics)
+        return {f"{part}_{name}": value for name, value in scores.items()}
+
+    def answers(self, x: Array) -> Array:
+        """Return the model's answers. Layers are called one by one: a graph for inference gets some slopes of LeakyReLU wrong."""
+        seen, size = self._measured.of(x), self._wanted.batch_size
+        batches = (seen(rows).astype(np.float32) for rows in _filled(len(x), size).reshape(-1, size))
+        return np.concatenate([np.asarray(self._head(batch, training=False)) for batch in batches])[: len(x)]
+
+    def _own_metrics(self, y: Array, answers: Array) -> dict[str, float]:
+        """Return the metrics that the task defines as functions."""
+        own = self.model.own_metrics
+        return {name: float(np.mean(measure(y.astype(np.float32), answers))) for name, measure in own.items()}
+
+    def tensors(self) -> dict[str, Array]:
+        """Return everything that a step changes."""
+        return {variable.path: np.asarray(variable.numpy()) for variable in self._variables()}
+
+    def restore(self, tensors: Mapping[str, Array]) -> None:
+        """Restore the result of `tensors`."""
+        for variable in self._variables():
+            variable.assign(tensors[variable.path])
+
+    def without_optimiser(self) -> Any:
+        """Return a model without the optimiser, which can be loaded anywhere: a saved optimiser would include our own loss."""
+        alone = type(self.model).from_config(self.model.get_config())
+        if not alone.built:  # since Keras 3.16 the caller has to do this
+            alone.build(self.model.input_shape)
+        alone.set_weights(self.model.get_weights())
+        alone.loss, alone.own_metrics = self._loss, self.model.own_metrics
+        return alone
+
+    def _variables(self) -> list[Any]:
+        return [*self._head.variables, *self._head.optimizer.variables]
+
+
+def _filled(examples: int, size: int) -> Array:
+    """Return all rows, and the first ones again until the last batch is complete, as the losses need it."""
+    return np.arange(-(-examples // size) * size) % examples
+
+
+def _interpreter(front: Any, spec: TaskSpec) -> Any:
+    """Return LiteRT with a model's frozen layers, which it computes several times as fast as TensorFlow."""
+    from ai_edge_litert.interpreter import Interpreter
+
+    from edgetrain.tasks.exporting import export_front
+
+    return Interpreter(model_content=export_front(front, spec), num_threads=os.cpu_count())
+
+
+def gpus() -> list[str]:
+    """Return TensorFlow's names of the machine's GPUs."""
+    import tensorflow as tf
+
+    return [device.name for device in tf.config.list_logical_devices("GPU")]
