@@ -107,7 +107,8 @@ class Learner:
             if self._views is None:
                 x, y = with_views(self._x, self._y, wanted.seed) if is_detector else (self._x, self._y)
                 self._views = self._trained.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
-            batches = batches_of_features(*self._views, self.spec.seen.shape, len(self._y), *epoch)
+            seen, labels = self._views
+            batches = batches_of_features(seen, labels, self.spec.seen.shape, len(self._y), *epoch)
         return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
     def measured(self, part: str, x: Array, y: Array) -> dict[str, float]:
