@@ -27,6 +27,7 @@ class Reader:
     page: Path
     folder: Path
     environment: dict[str, str]
+    patience: int = PATIENCE_SECONDS
 
     @classmethod
     def of(cls, page: str, folder: Path, data_dir: Path, python: str = sys.executable) -> "Reader":
@@ -67,7 +68,7 @@ class Reader:
             env=self.environment,
             capture_output=True,
             text=True,
-            timeout=PATIENCE_SECONDS,
+            timeout=self.patience,
         )
         assert done.returncode == 0, f"{command}: exit code {done.returncode}\n{done.stdout}\n{done.stderr}"
         return done.stdout + done.stderr
