@@ -38,7 +38,7 @@ class Labels(Contract):
     task: Identifier
     version: int | None = Field(
         ge=1,
-        description="The version that the labels belong to, by default the live one; null if there is none yet, and no labels.",
+        description="The version of these labels, by default the live one. Without a live version, it is null and `labels` is empty.",
     )
     labels: tuple[str, ...]
     min_score: Share | None = Field(

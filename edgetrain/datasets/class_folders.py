@@ -80,7 +80,7 @@ def pictures_in(folder: Path) -> Mapping[str, list[tuple[str, Path]]]:
     """Return the pictures of each client with their classes.
 
     Raises:
-        DataFileInvalid: there are none, they are a detector's data, or a client has too many.
+        DataFileInvalid: the folder has no pictures or has a detector's data, or a client has too many pictures.
     """
     names = client_ids(client.name for client in folders_in(folder))
     by_client: dict[str, list[tuple[str, Path]]] = defaultdict(list)

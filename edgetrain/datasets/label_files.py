@@ -1,4 +1,4 @@
-"""What Pascal VOC and YOLO share: a small text file for each picture, and lists of the pictures in each split."""
+"""Read the files that Pascal VOC and YOLO have in common: a label file for each picture, and a list of pictures for each split."""
 
 import os
 from collections.abc import Collection, Iterable, Sequence

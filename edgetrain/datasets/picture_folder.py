@@ -110,7 +110,7 @@ class Places:
         self._finders = {folder: PictureFolder(folder, "") for folder in folders}
 
     def find(self, name: str) -> Path | None:
-        """Return the existing file or folder for a path; None if there is none.
+        """Return the file or folder that a path names, or None if it does not exist.
 
         The path is tried below the folders (without leading `..`, which Roboflow writes by mistake), then as it is, then without more and
         more of its first parts.

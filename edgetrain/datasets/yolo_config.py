@@ -44,7 +44,7 @@ def find_config(folder: Path, files: Sequence[Path], texts: TextFiles) -> YoloCo
     """Read the description among a folder's files that is nearest to the top, or else the list of classes.
 
     Raises:
-        DataFileInvalid: there is none, there are several, or it is invalid.
+        DataFileInvalid: the folder has no description or several, or the description is invalid.
     """
     configs = [
         file

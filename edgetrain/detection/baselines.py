@@ -1,4 +1,4 @@
-"""What a detector is compared with: a constant box, which needs no picture. On photographs with one large object it scores well."""
+"""Score a constant box as a detector's baseline. It needs no picture, and scores well on photographs with one large object."""
 
 import numpy as np
 import numpy.typing as npt
