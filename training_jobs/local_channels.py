@@ -1,6 +1,5 @@
 """Write the channels of a job on this machine, as `training_jobs.channels` reads them."""
 
-import json
 import shutil
 from pathlib import Path
 from typing import Final
@@ -9,7 +8,7 @@ from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.detection.pictures import PNG, media_type
 from edgetrain.errors import DataFileInvalid
 from edgetrain.federated import weights
-from edgetrain.stores.packed_lists import PackedList, list_pieces
+from edgetrain.stores.packed_lists import PackedList, coco_pieces
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import load_examples
 from training_jobs.channels import PICTURES
@@ -77,11 +76,7 @@ class _Channel:
     def finish(self, labels: tuple[str, ...]) -> None:
         if not self._pictures:
             return
-        categories = [{"id": number, "name": label} for number, label in enumerate(labels, 1)]
+        self._images.close()
+        self._annotations.close()
         with (self._folder / "instances.json").open("wb") as file:
-            file.write(b'{"categories":' + json.dumps(categories).encode())
-            for name, entries in ((b"images", self._images), (b"annotations", self._annotations)):
-                entries.close()
-                file.write(b',"' + name + b'":')
-                file.writelines(list_pieces([entries]))
-            file.write(b"}")
+            file.writelines(coco_pieces([self._images], [self._annotations], labels))

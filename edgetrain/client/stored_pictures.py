@@ -1,8 +1,6 @@
 """Stores original images in DataBucket for central training, named by their content, with COCO files for each data set."""
 
 import hashlib
-import json
-from itertools import chain
 from threading import Lock
 from typing import Any, Final
 
@@ -13,7 +11,7 @@ from edgetrain.detection.pictures import JPEG, PNG, media_type
 from edgetrain.errors import DataFileInvalid
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.coco_files import write_manifest, write_pieces
-from edgetrain.stores.packed_lists import PackedList, list_pieces
+from edgetrain.stores.packed_lists import PackedList, coco_pieces
 
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
 TRAIN, VALIDATION, TEST = PARTS = "train", "validation", "test"
@@ -83,13 +81,6 @@ class StoredPictures:
 
     def _write(self, dataset_id: str, part: str) -> tuple[FileEntry, FileEntry]:
         clients = [self._lists[part][client] for client in sorted(self._lists[part])]
-        categories = [{"id": number, "name": label} for number, label in enumerate(self._labels, 1)]
-        pieces = chain(
-            [b'{"images":'],
-            list_pieces(images for images, _ in clients),
-            [b',"annotations":'],
-            list_pieces(annotations for _, annotations in clients),
-            [b',"categories":', json.dumps(categories).encode(), b"}"],
-        )
+        pieces = coco_pieces((images for images, _ in clients), (things for _, things in clients), self._labels)
         annotated = write_pieces(self._data, self._task, dataset_id, part, pieces)
         return annotated, write_manifest(self._data, self._bucket, self._task, dataset_id, part, self._names[part])

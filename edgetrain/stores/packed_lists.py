@@ -43,3 +43,15 @@ def list_pieces(lists: Iterable[PackedList]) -> Iterator[bytes]:
                 yield begin + piece[len(begin) :]  # replaces the first comma
                 begin = b""
     yield b"[]" if begin else b"]"
+
+
+def coco_pieces(
+    images: Iterable[PackedList], annotations: Iterable[PackedList], labels: Iterable[str]
+) -> Iterator[bytes]:
+    """Yield the pieces of a COCO file with these entries, and with a category for each label."""
+    categories = [{"id": number, "name": label} for number, label in enumerate(labels, 1)]
+    yield b'{"images":'
+    yield from list_pieces(images)
+    yield b',"annotations":'
+    yield from list_pieces(annotations)
+    yield b',"categories":' + json.dumps(categories).encode() + b"}"
