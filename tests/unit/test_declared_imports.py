@@ -11,9 +11,10 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).parents[2]
-#: Package -> extras that it may use (pyproject.toml). All others may use the core installation only.
+#: Package or module -> extras that it may use (pyproject.toml). All others may use the core installation only.
 EXTRAS = {
     "edgetrain.cli": {"plots", "see"},
+    "edgetrain.client.detr_weights": {"tasks"},
     "edgetrain.datasets": {"tasks"},
     "edgetrain.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},
@@ -33,7 +34,9 @@ DEVICE = {"platform_machine": "aarch64", "sys_platform": "linux"}
 
 
 def owner_of(module: str) -> str:
-    """Return `edgetrain.api` for `edgetrain.api.get_labels`, and `stacks` for `stacks.edge`."""
+    """Return `edgetrain.api` for `edgetrain.api.get_labels`, and `stacks` for `stacks.edge`. A module in `EXTRAS` is its own owner."""
+    if module in EXTRAS:
+        return module
     parts = module.split(".")
     return ".".join(parts[:2]) if parts[0] == "edgetrain" else parts[0]
 
