@@ -8,7 +8,6 @@ import argparse
 import contextlib
 import io
 import os
-import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -31,6 +30,7 @@ from edgetrain.datasets.yolo import YoloFolder
 from edgetrain.detection.baselines import constant_boxes
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.pictures import read_picture, resize
+from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.detector import Detector
 from edgetrain.simulation.simulate import simulate
 from edgetrain.tasks import backbones
@@ -109,9 +109,11 @@ def main() -> None:
     parser.add_argument("--ways", nargs="+", choices=WAYS, default=WAYS, help="(all; tuned takes most of the time)")
     parser.add_argument("--out", type=Path, help="an empty folder that keeps the models")
     options = parser.parse_args()
-    sets = find_sets(options.folder)
+    sets, refusals = find_sets(options.folder)
     if not sets:
-        parser.error(f"neither {options.folder} nor a folder in it has pictures with boxes and a test split")
+        missing = f"neither {options.folder} nor a folder in it has pictures with boxes and a test split"
+        parser.error("\n".join([missing, *refusals]))
+    print(f"data sets: {', '.join(sets)}", flush=True)
     columns = {}
     with tempfile.TemporaryDirectory() as scratch:
         for name, collection in sets.items():
@@ -123,23 +125,25 @@ def main() -> None:
         print(f"| {TITLES[way]} | {' | '.join(cell(column[way]) for column in columns.values())} |")
 
 
-def find_sets(folder: Path) -> dict[str, PictureCollection]:
-    """Return the data set in a folder or else those in its subfolders, by name. Only sets with their own test split count."""
+def find_sets(folder: Path) -> tuple[dict[str, PictureCollection], list[str]]:
+    """Return the data set in a folder or else those in its subfolders, by name, and why other folders could not be read.
+
+    Only sets with their own test split count.
+    """
+    refusals: list[str] = []
     for candidates in ([folder], sorted(path for path in folder.glob("*") if path.is_dir())):
-        sets = {path.resolve().name: found for path in candidates if (found := _read(path)) is not None}
+        sets = {path.resolve().name: found for path in candidates if (found := _read(path, refusals)) is not None}
         if sets:
-            return sets
-    return {}
+            break
+    return sets, refusals
 
 
-def _read(folder: Path) -> PictureCollection | None:
-    from edgetrain.errors import DataFileInvalid
-
+def _read(folder: Path, refusals: list[str]) -> PictureCollection | None:
     reader = next((reader for known, reader in READERS.items() if known in formats_in(folder)), None)
     try:
         collection = None if reader is None else reader(folder)
     except DataFileInvalid as error:
-        print(f"{folder} is not one data set: {error}", file=sys.stderr)
+        refusals.append(str(error))
         return None
     return collection if collection is not None and any(picture.held_out for picture in collection) else None
 

@@ -30,20 +30,15 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
         shutil.rmtree(folders.channel(name), ignore_errors=True)
     channels: dict[str, _Channel] = {}
     for part in parts:
-        name = _channel_of(part)
-        if name not in channels:
-            channels[name] = _Channel(folders.channel(name))
-        channels[name].add(part)
+        if part.split not in channels:
+            channels[part.split] = _Channel(folders.channel(part.split))
+        channels[part.split].add(part)
     for name, what in ((TRAIN, "training"), (TEST, "test")):
         if name not in channels:
             raise DataFileInvalid(f"task {task.name}: the data have no {what} examples: expected at least one")
     for channel in channels.values():
         channel.finish(() if source is None else source.labels)
     return [name for name in CHANNELS if name in channels]
-
-
-def _channel_of(part: ClientPart) -> str:
-    return VALIDATION if part.validation else TEST if part.held_out else TRAIN
 
 
 def _own_parts(task: Task) -> list[ClientPart]:

@@ -46,10 +46,9 @@ class StoredPictures:
                 annotations.add(thing)
         images.close()
         annotations.close()
-        name = VALIDATION if part.validation else TEST if part.held_out else TRAIN
         with self._lock:
-            self._lists[name][part.client] = images, annotations
-            self._names[name] |= names
+            self._lists[part.split][part.client] = images, annotations
+            self._names[part.split] |= names
 
     def finish(self, dataset_id: str) -> PictureData:
         """Write the COCO files of the data set, and the manifests for training jobs."""

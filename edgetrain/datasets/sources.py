@@ -60,6 +60,11 @@ class ClientPart:
     pictures: Sequence[PictureFile] = ()
     validation: bool = False
 
+    @property
+    def split(self) -> str:
+        """Return `train`, `validation` or `test`."""
+        return "validation" if self.validation else "test" if self.held_out else "train"
+
 
 class ClientSource(ABC):
     """A source of clients' parts. Reading it twice yields the same parts in the same order."""
