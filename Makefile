@@ -6,10 +6,10 @@ PACKAGES := .venv/.installed .venv/.engine
 NPM := node_modules/.installed
 WEB_NPM := web/node_modules/.installed
 INSTALLED := $(PACKAGES) $(NPM) $(WEB_NPM)
-UV := $(BIN)/python -m stacks.uv
+UV := $(BIN)/python -m edgetrain.deployment.uv
 # Python caches bytecode at the first import. If it must not, uv compiles: otherwise each process would compile TensorFlow again.
 COMPILED := $(if $(PYTHONDONTWRITEBYTECODE),--compile-bytecode)
-NODE := $(BIN)/python -m stacks.node
+NODE := $(BIN)/python -m edgetrain.deployment.node
 WEB := $(NODE) -C web npm --silent
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 
@@ -174,7 +174,7 @@ snapshots: $(PACKAGES) $(NPM) ## update the templates' snapshots (then review th
 
 .PHONY: postman
 postman: $(PACKAGES) $(NPM) ## update docs/postman_collection.json from docs/openapi.json
-	$(BIN)/python -m docs.postman
+	$(BIN)/python -m tools.postman
 
 .PHONY: lint
 lint: $(INSTALLED) ## check everything: ruff, mypy, import rules; biome and tsc for the web app; cfn-lint and a validator for templates

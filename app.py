@@ -2,9 +2,9 @@
 
 import sys
 
+from edgetrain.deployment.node import use_node
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.garbage import collect_rarely
-from stacks.node import use_node
+from edgetrain.support.gc_tuning import collect_rarely
 
 
 def main() -> int:

@@ -6,8 +6,8 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-#: The application's folder in the wheel (edgetrain/application/files.py reads it there).
-PACKED = "edgetrain/application/packed"
+#: The application's folder in the wheel (edgetrain/deployment/files.py reads it there).
+PACKED = "edgetrain/deployment/packed"
 #: The engine's folder (edgetrain/runtime/native/library.py).
 LIBRARIES = "edgetrain/runtime/native/libraries"
 

@@ -81,7 +81,7 @@ def tfjs() -> Path:
         command = [
             sys.executable,
             "-m",
-            "stacks.node",
+            "edgetrain.deployment.node",
             "npm",
             "install",
             "--silent",

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.cli.commands.demo import fresh_cloud
+from edgetrain.cli.demos.federation import fresh_cloud
 from edgetrain.cli.plot import CENTRAL, FEDERATED, METADATA, SETTINGS
-from edgetrain.client.documents import TrainingDocument
-from edgetrain.client.run_documents import RunDocument
+from edgetrain.sdk.documents import TrainingDocument
+from edgetrain.sdk.run_documents import RunDocument
 
 TASK: Final = "detection"
 STACKS: Final = ("EdgetrainFederated", "EdgetrainCentral")

@@ -15,8 +15,8 @@ from typing import Any, Final
 
 from benchmarks.writers_files import write_leaf
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.cli.commands.demo import fresh_cloud
-from edgetrain.tasks.building import load_or_build
+from edgetrain.cli.demos.federation import fresh_cloud
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 
 STACKS: Final = ("EdgetrainFederated",)

@@ -7,14 +7,14 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.cli.commands.demo import fresh_cloud
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import connect_registry
-from edgetrain.client.outputs import read_outputs
-from edgetrain.client.pretrained import import_pretrained
-from edgetrain.client.sign_in import connect_sign_in
-from edgetrain.client.tokens import fetch_token
-from edgetrain.client.users import add_machine
+from edgetrain.cli.demos.federation import fresh_cloud
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import connect_registry
+from edgetrain.sdk.outputs import read_outputs
+from edgetrain.sdk.pretrained import import_pretrained
+from edgetrain.sdk.sign_in import connect_sign_in
+from edgetrain.sdk.tokens import fetch_token
+from edgetrain.sdk.users import add_machine
 
 STACKS: Final = ("EdgetrainEdge",)
 MACHINE: Final = "benchmark"

@@ -20,7 +20,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from benchmarks.deployed import deployed_cloud
-from edgetrain.cli.photographs import photograph
+from edgetrain.cli.demos.photographs import photograph
 from edgetrain.detection import pictures
 from edgetrain.runtime.detector import Detector
 from edgetrain.tasks.objects import pretrained_files

@@ -20,14 +20,14 @@ import numpy as np
 import tensorflow as tf
 from ai_edge_litert.interpreter import Interpreter
 
-from edgetrain.cli.photographs import photograph
+from edgetrain.cli.demos.photographs import photograph
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.scenes import GeneratedScenes
 from edgetrain.detection.pictures import read_picture
 from edgetrain.runtime.detector import Detector
 from edgetrain.tasks.base import Examples
-from edgetrain.tasks.losses import KERAS_LOSSES
+from edgetrain.tasks.compiler.losses import KERAS_LOSSES
 from edgetrain.tasks.objects import pretrained_files
 from edgetrain.tasks.registry import get_task
 from training_jobs.fitting import fit

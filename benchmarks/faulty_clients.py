@@ -9,15 +9,15 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.client.data import store_index, store_part
-from edgetrain.client.federation import Federation
 from edgetrain.contracts import ClientBatch, DataIndex, SelectedCohort, TrainClientRequest
 from edgetrain.federated.weights import decode, encode
 from edgetrain.limits import DEFAULT_MAX_ABS_DELTA
 from edgetrain.rounds.play import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import train_client
-from edgetrain.simulation.clients import PATIENCE_SECONDS, PROGRAMS, SharedStores
+from edgetrain.sdk.data import store_index, store_part
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, PROGRAMS, SharedStores
 from edgetrain.stores.base import Written
 
 #: Factor of scaled updates. They point away from what the client has learned.

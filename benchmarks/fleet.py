@@ -33,29 +33,29 @@ from rich.table import Table
 from benchmarks.deployed import lift_limits
 from edgetrain import keys
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.cli.commands.demo import fresh_cloud
-from edgetrain.client import devices
-from edgetrain.client.connection import Connection
-from edgetrain.client.data import Split
-from edgetrain.client.federation import Federation, connect
-from edgetrain.client.importing import import_task
-from edgetrain.client.outputs import read_outputs
-from edgetrain.client.publisher import connect_publisher
+from edgetrain.cli.demos.federation import fresh_cloud
 from edgetrain.contracts import Availability, RunRow, SealedRound, TensorSpec, Ticket, UpdateOffer
-from edgetrain.edge.api import DeviceApi
-from edgetrain.edge.disk import Disk
-from edgetrain.edge.enrolling import join
-from edgetrain.edge.http import UrllibHttp
-from edgetrain.edge.identity import device_key
-from edgetrain.edge.running import Pauses
-from edgetrain.edge.training import RETRY_SECONDS, assignment_of
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.disk import Disk
+from edgetrain.device.enrolling import join
+from edgetrain.device.http import UrllibHttp
+from edgetrain.device.identity import device_key
+from edgetrain.device.running import Pauses
+from edgetrain.device.training import RETRY_SECONDS, assignment_of
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
+from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.sdk import devices
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.data import Split
+from edgetrain.sdk.federation import Federation, connect
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.outputs import read_outputs
+from edgetrain.sdk.publisher import connect_publisher
 from edgetrain.stores.base import read_record
 from edgetrain.stores.starting import start_or_resume
-from edgetrain.tasks.building import load_or_build
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
-from edgetrain.verification.verify_run import verify_run
 
 TASK, MODEL = "digits", "mlp"
 STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")

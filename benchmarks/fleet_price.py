@@ -1,8 +1,8 @@
 """Estimate the cost on AWS of a fleet that asks for work: `python -m benchmarks.fleet_price [--devices 100000] [--json]`.
 
-No cloud is needed: list prices (`edgetrain/prices.py`) are multiplied by what one `GET /device/tasks/next` without work uses. The result is
-compared with a fleet whose devices ask every 30 seconds, as in a small fleet. The functions' durations are assumptions, which are printed
-with the figures: the time of three requests to DynamoDB, and of one.
+No cloud is needed: list prices (`edgetrain/reporting/prices.py`) are multiplied by what one `GET /device/tasks/next` without work uses. The
+result is compared with a fleet whose devices ask every 30 seconds, as in a small fleet. The functions' durations are assumptions, which are
+printed with the figures: the time of three requests to DynamoDB, and of one.
 """
 
 import argparse
@@ -13,9 +13,10 @@ from typing import Any, Final
 from rich.console import Console
 from rich.table import Table
 
-from edgetrain import limits, prices
+from edgetrain import limits
 from edgetrain.federated.invitations import pause
-from edgetrain.prices import Price
+from edgetrain.reporting import prices
+from edgetrain.reporting.prices import Price
 from stacks.routes import SMALL_MB
 
 MONTH_SECONDS: Final = 30 * 86_400

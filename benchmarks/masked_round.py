@@ -15,7 +15,7 @@ import edgetrain
 from benchmarks.reference_work import cohorts_of, options
 from benchmarks.round_federation import ReferenceClients, ReferenceTask
 from benchmarks.round_reports import DROPPED, show
-from edgetrain.client import data
+from edgetrain.sdk import data
 
 
 def used_until_now() -> float:

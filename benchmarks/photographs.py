@@ -23,8 +23,8 @@ from edgetrain import keys
 from edgetrain.datasets.coco import CocoFolder
 from edgetrain.datasets.formats import COCO as COCO_FORMAT
 from edgetrain.datasets.formats import VOC, YOLO, formats_in
-from edgetrain.datasets.hold_out import HoldOut
 from edgetrain.datasets.pictures import AnnotatedPicture, PictureCollection, PictureSource
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.datasets.voc import VocFolder
 from edgetrain.datasets.yolo import YoloFolder
 from edgetrain.detection.baselines import constant_boxes
@@ -32,7 +32,7 @@ from edgetrain.detection.detections import Detection
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.detector import Detector
-from edgetrain.simulation.simulate import simulate
+from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks import backbones
 from edgetrain.tasks.detection import SMALL
 from edgetrain.tasks.registry import get_task

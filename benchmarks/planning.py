@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.cli.commands.demo import fresh_cloud
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import Federation, connect
-from edgetrain.client.planning import durations
+from edgetrain.cli.demos.federation import fresh_cloud
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.reading import read_facts
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import Federation, connect
+from edgetrain.sdk.planning import durations
 
 TASK: Final = "digits"
 CLIENTS: Final = (10, 10, 20, 5, 40)

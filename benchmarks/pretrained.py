@@ -21,9 +21,9 @@ from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
 from edgetrain import keys
-from edgetrain.client.converted_detr import detr_files
 from edgetrain.detection.pictures import read_picture
 from edgetrain.runtime.detector import Detector
+from edgetrain.sdk.converted_detr import detr_files
 from edgetrain.tasks.objects import pretrained_files
 
 #: AP counts doubtful detections, too.

@@ -28,16 +28,16 @@ from rich.table import Table
 import edgetrain
 from benchmarks.peers import PEERS, ROOT, python_of
 from edgetrain import keys
-from edgetrain.client.data import client_id
 from edgetrain.datasets.generated import GeneratedWriters
-from edgetrain.datasets.hold_out import HoldOut
 from edgetrain.datasets.sources import ClientPart, ClientSource
-from edgetrain.federated.accounting import noise_for
+from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.federated.privacy.accounting import noise_for
 from edgetrain.federated.weights import decode
-from edgetrain.tasks.building import load_or_build
+from edgetrain.sdk.data import client_id
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.digits import Digits
 from edgetrain.tasks.femnist import Femnist
-from edgetrain.tasks.splits import dirichlet
+from edgetrain.tasks.partition import dirichlet
 
 #: Number of clients, and of those that train in a round.
 COHORTS: Final = {20: 10, 100: 50, 1000: 100}

@@ -24,10 +24,10 @@ from benchmarks.round import folder_of
 from benchmarks.round_federation import FIRST, LAST, Played, play, reference_cloud, reports
 from benchmarks.round_reports import DROPPED
 from edgetrain import keys
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import Federation
-from edgetrain.client.logs import log_groups
 from edgetrain.contracts import ClientBatch, SealedRound
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.logs import log_groups
 from edgetrain.stores.base import read_record
 
 #: State of the state machine -> the state whose function does its work; the others have a function with their own name.

@@ -96,7 +96,7 @@ def make() -> dict[str, npt.NDArray[np.generic]]:
     from sklearn.datasets import load_digits
 
     # imported late, because other projects' environments read the file without Edgetrain
-    from edgetrain.tasks.splits import dirichlet
+    from edgetrain.tasks.partition import dirichlet
 
     images, labels = load_digits(return_X_y=True)
     rng = np.random.default_rng(SEED)

@@ -34,9 +34,6 @@ from benchmarks.faulty_clients import Fault, flip_labels, random_update, scaled_
 from benchmarks.robustness_report import EVEN, NO_FAULT, Cost, Played, draw, tables
 from benchmarks.strategies import Bytes
 from edgetrain import keys, limits
-from edgetrain.client.data import Split, make_current
-from edgetrain.client.federation import Federation
-from edgetrain.client.importing import import_task
 from edgetrain.contracts import DataIndex, EvaluatedRound, RoundRequest, StartRunRequest, StrategySettings, TensorSpec
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated import number_format
@@ -47,8 +44,11 @@ from edgetrain.federated.weights import encode
 from edgetrain.rounds.play import play_round
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.start_run import start_run
-from edgetrain.simulation.clients import PROGRAMS, SharedStores, folder_stores
-from edgetrain.simulation.simulate import federation_of
+from edgetrain.sdk.data import Split, make_current
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores
+from edgetrain.sdk.simulation.simulate import federation_of
 from edgetrain.stores.base import read_record
 from edgetrain.stores.current_task import read_index
 from edgetrain.stores.memory_ledger import MemoryLedger

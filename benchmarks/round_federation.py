@@ -17,15 +17,15 @@ import numpy.typing as npt
 from benchmarks.peers import ROOT
 from benchmarks.reference_work import BATCH, CLASSES, CLIENTS, LEARNING_RATE, SIDE, Work
 from edgetrain.cli.cloud import deploy_application, start_cloud, stop_cloud
-from edgetrain.client import data
-from edgetrain.client.client_data import import_clients
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import Federation, connect
-from edgetrain.client.programs import current_program, upload_program
-from edgetrain.client.runs import failure, read_run
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.datasets.sources import ClientPart, ClientSource
-from edgetrain.local.assembly import source_hash
+from edgetrain.deployment.assembly import source_hash
+from edgetrain.sdk import data
+from edgetrain.sdk.client_data import import_clients
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import Federation, connect
+from edgetrain.sdk.programs import current_program, upload_program
+from edgetrain.sdk.runs import failure, read_run
 from edgetrain.stores.starting import StartedRun, start_or_resume
 from edgetrain.tasks.base import Examples, Task
 
@@ -192,7 +192,7 @@ def _build_apart(endpoint: str, file: Path) -> None:
 
 
 def _build(endpoint: str, file: Path) -> None:
-    from edgetrain.tasks.building import build_program
+    from edgetrain.tasks.compiler.building import build_program
 
     built = build_program(ReferenceTask(file), progress=_say)
     upload_program(connect(Connection.embedded(endpoint)).models, built.task, built.program_id, built.files)

@@ -176,7 +176,7 @@ def started_at() -> float:
 
 def build(size: str, folder: Path) -> dict[str, Any]:
     """Write the program, its weights and its task.json into `folder`."""
-    from edgetrain.tasks.building import build_program
+    from edgetrain.tasks.compiler.building import build_program
 
     built = build_program(task_of(size), size)
     for name, body in built.files.items():

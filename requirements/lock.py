@@ -11,10 +11,11 @@ import tempfile
 from pathlib import Path
 from typing import Any, Final
 
-from stacks import uv
-from stacks.packaging.layers import PROJECT, WHEEL_LAYERS, lock_file
-from stacks.packaging.wheels import pip_install
-from stacks.targets import ARCHITECTURES, aws_target
+from edgetrain.deployment import uv
+from edgetrain.deployment.packaging.layers import WHEEL_LAYERS, lock_file
+from edgetrain.deployment.packaging.wheels import pip_install
+from edgetrain.deployment.targets import ARCHITECTURES, aws_target
+from stacks.project import PROJECT
 
 HERE: Final = PROJECT / "requirements"
 DEV_LOCK: Final = HERE / "dev.lock"
@@ -31,14 +32,14 @@ COMPILE: Final = (
 def main() -> int:
     """Write every lock file, and what the layers' locks mean on AWS."""
     compile_lock(DEV_LOCK, "--constraint", str(CONSTRAINTS), "pyproject.toml", "--extra", "dev")
-    locks = {lock_file(layer): [] if whole else ["--no-deps"] for layer, whole in WHEEL_LAYERS.items()}
+    locks = {lock_file(PROJECT, layer): [] if whole else ["--no-deps"] for layer, whole in WHEEL_LAYERS.items()}
     locks |= {HERE / f"{target}.lock": [] for target in OTHER_LOCKS}
     for lock, more in locks.items():
         # The versions of the environment that the tests run in.
         compile_lock(lock, "--constraint", str(DEV_LOCK), str(lock.with_suffix(".in")), *more)
     wheels = {architecture: aws_wheels(architecture) for architecture in ARCHITECTURES}
     (HERE / "layer-wheels.json").write_text(json.dumps(wheels, indent=2) + "\n")
-    run([sys.executable, "-m", "stacks.node", "npm", "install", "--package-lock-only"])
+    run([sys.executable, "-m", "edgetrain.deployment.node", "npm", "install", "--package-lock-only"])
     return 0
 
 
@@ -53,7 +54,7 @@ def aws_wheels(architecture: Any) -> dict[str, str]:
     for layer in WHEEL_LAYERS:
         with tempfile.TemporaryDirectory() as folder:
             report = Path(folder) / "report.json"
-            command = pip_install(lock_file(layer), aws_target(architecture), Path(folder) / "site")
+            command = pip_install(lock_file(PROJECT, layer), aws_target(architecture), Path(folder) / "site")
             run([*command, "--dry-run", "--ignore-installed", "--report", str(report)])
             for entry in json.loads(report.read_text())["install"]:
                 source = entry["download_info"]

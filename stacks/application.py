@@ -7,8 +7,10 @@ from typing import Any, Final, Self
 
 from aws_cdk import App
 
+from edgetrain.deployment.naming import checked_prefix, prefix_of
+from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
+from edgetrain.deployment.targets import Target, make_target
 from edgetrain.errors import UsageError
-from edgetrain.naming import checked_prefix, prefix_of
 from stacks import nag
 from stacks.central import CentralStack
 from stacks.central_settings import CentralSettings
@@ -20,12 +22,11 @@ from stacks.identity import IdentityStack, chosen_domain_prefix
 from stacks.inference import InferenceStack
 from stacks.mask_keeper import KeeperSettings, MaskKeeperStack
 from stacks.observability import ObservabilitySettings, ObservabilityStack
-from stacks.packaging.layers import LayerArchives, build_layers
 from stacks.packaging.serving import ServingArtifacts, build_serving
+from stacks.project import PROJECT
 from stacks.serving import Serving, serving_of
 from stacks.settings import check_settings, project_context
 from stacks.storage import StorageStack
-from stacks.targets import Target, make_target
 
 #: The variable that `edgetrain env` sets for the plain CDK command line. `-c target=...` overrides it.
 TARGET_VARIABLE: Final = "EDGETRAIN_TARGET"
@@ -111,7 +112,8 @@ def add_stacks(
 ) -> None:
     """Create all stacks, and the rules that check them. Those that change least come first, in the order of deployment."""
     prefix, target = settings.prefix, settings.target
-    storage = StorageStack(app, f"{prefix}EdgetrainStorage", own_key=settings.own_key).storage
+    stored = StorageStack(app, f"{prefix}EdgetrainStorage", own_key=settings.own_key)
+    storage = stored.storage
     identity = IdentityStack(app, f"{prefix}EdgetrainIdentity", domain_prefix=settings.sign_in_domain).identity
     mask_keeper = settings.keeper.elsewhere
     if settings.keeper.is_here:
@@ -152,6 +154,7 @@ def add_stacks(
         settings=settings.edge,
         web=settings.web,
         storage=storage,
+        publisher=stored.publisher,
         identity=identity,
         inference=endpoints.inference,
         federated=federated,
@@ -176,5 +179,5 @@ def synthesise() -> None:
     check_settings(app.node.get_all_context())
     settings = ApplicationSettings.of(app)
     artifacts = build_serving(settings.serving.tasks)
-    add_stacks(app, settings, archives=build_layers(settings.target), artifacts=artifacts)
+    add_stacks(app, settings, archives=build_layers(settings.target, PROJECT), artifacts=artifacts)
     check_assembly(Path(app.synth().directory))

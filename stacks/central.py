@@ -13,22 +13,23 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys, limits
+from edgetrain.cdk.access import Access, Objects, Rows
+from edgetrain.cdk.encryption_key import encrypts_output
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.state_functions import StateSpec, state_functions
+from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.packaging.layers import LayerArchives
+from edgetrain.deployment.targets import Target
 from stacks.central_settings import CentralSettings
-from stacks.constructs.access import Access, Objects, Rows
 from stacks.constructs.central_workflow import CentralFunctions, CentralWorkflow
 from stacks.constructs.container_image import ContainerImage
-from stacks.constructs.encryption_key import encrypts_output
-from stacks.constructs.layers import Layers
-from stacks.constructs.least_privilege_function import LAMBDAS, folder_of
 from stacks.constructs.notebook_instance import NotebookInstance
 from stacks.constructs.sagemaker_role import SageMakerRole
-from stacks.constructs.state_functions import StateSpec, state_functions
 from stacks.inference import Inference
-from stacks.packaging.layers import LayerArchives
 from stacks.packaging.serving import ServingArtifacts
+from stacks.project import LAMBDAS
 from stacks.references import weak
-from stacks.storage import Storage
-from stacks.targets import Target
 
 #: The target in the Dockerfile.
 TARGET: Final = "train"

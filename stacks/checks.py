@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain import limits
+from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.errors import UsageError
-from stacks.packaging.archive import unpacked_bytes
 
 #: Length of a reference after its resolution: names that CloudFormation generates have up to 64 characters, ARNs that contain them more.
 REFERENCE: Final = "r" * 100

@@ -3,9 +3,9 @@
 from typing import Final
 
 from edgetrain import keys, limits
-from stacks.constructs.access import Access, Objects, Rows
+from edgetrain.cdk.access import Access, Objects, Rows
+from edgetrain.cdk.rounds import CHECK_INS, GLOBALS, OPEN_ROUNDS, PROGRAMS, SEALS, TICKETS, UPDATES
 from stacks.devices import SPENDS
-from stacks.federated import CHECK_INS, GLOBALS, OPEN_ROUNDS, PROGRAMS, SEALS, TICKETS, UPDATES
 from stacks.routes import GET, POST, RouteSpec
 
 #: Everybody who may send feedback may also train.

@@ -5,15 +5,16 @@ from pathlib import Path
 from typing import Final
 
 from aws_cdk import Duration
+from aws_cdk import aws_kms as kms
 from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import keys, limits
-from stacks.constructs.access import Access, Objects, Rows
-from stacks.constructs.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.access import Access, Objects, Rows
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.targets import Target
 from stacks.routes import DETECT_MB, GET, POST, SMALL_MB, RouteSpec
-from stacks.storage import Storage
-from stacks.targets import Target
 
 #: The authoriser is not a route.
 AUTHORISER: Final = "AuthoriseDevice"
@@ -87,6 +88,7 @@ def device_authoriser(
     target: Target,
     layers: Sequence[lambda_.ILayerVersion],
     storage: Storage,
+    publisher: kms.IKey,
     lambdas: Path,
 ) -> LeastPrivilegeFunction:
     """Return the function that API Gateway calls to check each token."""
@@ -99,7 +101,7 @@ def device_authoriser(
         layers=layers,
         access=Access(ledger=(Rows(actions=("GetItem",), partitions=(keys.LEDGER_DEVICES,)),)),
         storage=storage,
-        environment={"LEDGER_TABLE": storage.ledger.table_name, "DEVICE_AUDIENCE": storage.publisher.key_id},
+        environment={"LEDGER_TABLE": storage.ledger.table_name, "DEVICE_AUDIENCE": publisher.key_id},
         memory_mb=SMALL_MB,
         timeout=Duration.seconds(limits.API_FUNCTION_SECONDS),
         lambdas=lambdas,

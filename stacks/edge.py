@@ -8,28 +8,31 @@ from pathlib import Path
 from typing import Any, Final, Literal, Self, get_args
 
 from aws_cdk import ArnFormat, CfnOutput, Duration, Stack
+from aws_cdk import aws_kms as kms
 from aws_cdk import aws_lambda as lambda_
 from constructs import Construct, Node
 
 from edgetrain import keys, limits
+from edgetrain.cdk.access import Access, Objects, Rows
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.rounds import PROGRAMS
+from edgetrain.cdk.storage import Storage
 from edgetrain.contracts.scopes import written
+from edgetrain.deployment.packaging.layers import LayerArchives
+from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
-from stacks.constructs.access import Access, Objects, Rows
 from stacks.constructs.http_api import HttpApi, Route
-from stacks.constructs.layers import Layers
-from stacks.constructs.least_privilege_function import LAMBDAS, LeastPrivilegeFunction
 from stacks.constructs.web_client import WebClient
 from stacks.constructs.web_site import WebSettings, WebSite
 from stacks.contributions import CONTRIBUTION_ROUTES
 from stacks.devices import AUTHORISER, DEVICE_ROUTES, device_authoriser
-from stacks.federated import PROGRAMS, FederatedStack
+from stacks.federated import FederatedStack
 from stacks.identity import Identity
 from stacks.inference import Inference
-from stacks.packaging.layers import LayerArchives
+from stacks.project import LAMBDAS
 from stacks.references import output_of, weak
 from stacks.routes import DETECT_MB, GET, POST, RouteSpec
-from stacks.storage import Storage
-from stacks.targets import Target
 
 KeepImages = Literal["day", "never"]
 KEEP_IMAGES: Final[tuple[KeepImages, ...]] = get_args(KeepImages)
@@ -221,6 +224,7 @@ class EdgeStack(Stack):
         settings: EdgeSettings,
         web: WebSettings,
         storage: Storage,
+        publisher: kms.IKey,
         identity: Identity,
         inference: Inference,
         federated: FederatedStack,
@@ -250,7 +254,9 @@ class EdgeStack(Stack):
             )
             for route, spec in ROUTES.items()
         }
-        authoriser = device_authoriser(self, target=target, layers=signatures, storage=storage, lambdas=lambdas)
+        authoriser = device_authoriser(
+            self, target=target, layers=signatures, storage=storage, publisher=publisher, lambdas=lambdas
+        )
         api = HttpApi(self, "Http", cors_origins=settings.cors_origins, key=storage.key)
         site = WebSite(
             self,
@@ -314,7 +320,7 @@ class EdgeStack(Stack):
         federated: FederatedStack,
         sign_in_url: str,
     ) -> dict[str, str]:
-        """Return the environment that `edgetrain.functions.route_entry` expects. `PICTURES_BUCKET` is only set if pictures are stored."""
+        """Return the environment that `edgetrain.lambda_entry.route_entry` expects, with `PICTURES_BUCKET` if pictures are stored."""
         if spec.asks_endpoints:
             names: Mapping[str, Any] = {task: weak(endpoint.name) for task, endpoint in inference.endpoints.items()}
             kept = {"PICTURES_BUCKET": storage.data.bucket_name} if settings.keep_images == "day" else {}

@@ -9,12 +9,12 @@ from aws_cdk import Aws, CfnOutput, Duration, Fn, RemovalPolicy, Stack
 from aws_cdk import aws_cognito as cognito
 from constructs import Construct, Node
 
+from edgetrain.cdk.nag import acknowledge
+from edgetrain.cdk.physical_names import life_of_stack
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import RESOURCE_SERVER, SCOPES
 from edgetrain.errors import UsageError
-from stacks.nag import acknowledge
-from stacks.naming import life_of_stack
 
 #: `-c sign_in_domain=...` replaces the prefix that is derived from account and stack.
 DOMAIN_SETTING: Final = "sign_in_domain"

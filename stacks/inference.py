@@ -12,11 +12,11 @@ from typing import Final, NamedTuple
 from aws_cdk import CfnOutput, Stack
 from constructs import Construct
 
+from edgetrain.cdk.storage import Storage
 from stacks.constructs.container_image import ContainerImage
 from stacks.constructs.served_endpoint import ServedEndpoint
 from stacks.packaging.serving import ServingArtifacts
 from stacks.serving import Serving
-from stacks.storage import Storage
 
 #: The target in the Dockerfile.
 TARGET: Final = "serve"

@@ -11,13 +11,14 @@ from aws_cdk import aws_kms as kms
 from constructs import Construct, Node
 
 from edgetrain import limits
-from stacks.constructs.access import Access
-from stacks.constructs.layers import Layers
-from stacks.constructs.least_privilege_function import LeastPrivilegeFunction
-from stacks.packaging.layers import LayerArchives
+from edgetrain.cdk.access import Access
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.packaging.layers import LayerArchives
+from edgetrain.deployment.targets import Target
+from stacks.project import LAMBDAS
 from stacks.settings import matching_setting
-from stacks.storage import Storage
-from stacks.targets import Target
 
 #: The setting's value that deploys the keeper together with the application.
 DEPLOY: Final = "deploy"
@@ -80,6 +81,7 @@ class MaskKeeperStack(Stack):
             environment={},
             memory_mb=limits.LAMBDA_VCPU_MB,
             timeout=Duration.seconds(limits.LAMBDA_TIMEOUT_SECONDS),
+            lambdas=LAMBDAS,
         )
         key, rounds = self._key(keeper.role), self._rounds()
         policy = iam.Policy(

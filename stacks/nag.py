@@ -1,8 +1,6 @@
-"""Runs cdk-nag in every synthesis, and records each exception with its reason."""
+"""Run cdk-nag in every synthesis. `edgetrain.cdk.nag` records the exceptions."""
 
-from collections.abc import Iterable, Mapping
-
-from aws_cdk import Acknowledgment, Validations
+from aws_cdk import Validations
 from cdk_nag import AwsSolutionsChecks
 from constructs import IConstruct
 
@@ -10,15 +8,3 @@ from constructs import IConstruct
 def check(app: IConstruct) -> None:
     """Fail the synthesis on findings of AWS's solutions rules without a recorded reason."""
     Validations.of(app).add_plugins(AwsSolutionsChecks(app))
-
-
-def acknowledge(construct: IConstruct, reasons: Mapping[str, str]) -> None:
-    """Accept findings (rule, or `rule[finding]`) on one construct, each with a reason."""
-    for finding, reason in reasons.items():
-        Validations.of(construct).acknowledge(Acknowledgment(id=finding, reason=reason))
-
-
-def acknowledge_resources(construct: IConstruct, resources: Iterable[str], reason: str) -> None:
-    """Accept statements on resources with a `*`, each as cdk-nag spells it (`${}` as `<>`). Others need no reason."""
-    findings = sorted({resource.replace("${", "<").replace("}", ">") for resource in resources if "*" in resource})
-    acknowledge(construct, {f"AwsSolutions-IAM5[Resource::{resource}]": reason for resource in findings})

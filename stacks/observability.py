@@ -11,11 +11,11 @@ from aws_cdk import aws_sns as sns
 from aws_cdk import aws_sns_subscriptions as subscriptions
 from constructs import Construct, Node
 
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.errors import UsageError
 from stacks.central import CentralStack
 from stacks.constructs.alarms import Alarms
 from stacks.constructs.dashboard import Dashboard
-from stacks.constructs.least_privilege_function import LeastPrivilegeFunction
 from stacks.constructs.metrics import Api, Endpoint, Federation, Watched, WatchedFunction, Workflow
 from stacks.edge import EdgeStack
 from stacks.federated import FederatedStack

@@ -6,7 +6,7 @@ from typing import Final
 from aws_cdk import aws_apigatewayv2 as apigateway
 
 from edgetrain import limits
-from stacks.constructs.access import Access, ExecutionAction
+from edgetrain.cdk.access import Access, ExecutionAction
 
 GET: Final = apigateway.HttpMethod.GET
 POST: Final = apigateway.HttpMethod.POST

@@ -14,7 +14,7 @@ from constructs import Node
 from edgetrain import limits
 from edgetrain.contracts import RunInput
 from edgetrain.errors import UsageError
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 
 KEYS: Final = frozenset(
     {

@@ -3,14 +3,14 @@
 from datetime import UTC, datetime
 from pathlib import Path
 
-from edgetrain.client import devices
-from edgetrain.client.publisher import connect_publisher
 from edgetrain.contracts import Availability, TaskSpec, Ticket
-from edgetrain.edge.api import DeviceApi
-from edgetrain.edge.disk import Disk
-from edgetrain.edge.enrolling import join
-from edgetrain.edge.http import UrllibHttp
-from edgetrain.edge.identity import device_key
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.disk import Disk
+from edgetrain.device.enrolling import join
+from edgetrain.device.http import UrllibHttp
+from edgetrain.device.identity import device_key
+from edgetrain.sdk import devices
+from edgetrain.sdk.publisher import connect_publisher
 from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.session_cloud import Cloud
 from tests.unit.fakes.contributions import masked_of, offer_of, update_of

@@ -14,12 +14,12 @@ import pytest
 import requests
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import Federation, connect
-from edgetrain.client.outputs import Outputs, read_stacks
-from edgetrain.client.pretrained import import_pretrained
-from edgetrain.client.sign_in import connect_sign_in
-from edgetrain.local import process
+from edgetrain.deployment import process
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import Federation, connect
+from edgetrain.sdk.outputs import Outputs, read_stacks
+from edgetrain.sdk.pretrained import import_pretrained
+from edgetrain.sdk.sign_in import connect_sign_in
 from tests.target import account, in_an_account
 
 PROJECT = Path(__file__).parents[1]

@@ -14,9 +14,9 @@ from pydantic import ValidationError
 
 from edgetrain.cli.cloud import connection, endpoint_of_environment
 from edgetrain.cli.options import CloudName
-from edgetrain.client.connection import Connection
 from edgetrain.contracts import RunInput
-from edgetrain.naming import prefix_of
+from edgetrain.deployment.naming import prefix_of
+from edgetrain.sdk.connection import Connection
 
 TARGET_VARIABLE = "EDGETRAIN_TEST_TARGET"
 EMBEDDED, AWS = "embedded", "aws"

@@ -17,8 +17,8 @@ from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
 from edgetrain.runtime.evaluation import threshold_of
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.building import licence_files
 from edgetrain.tasks.calls import build_model
+from edgetrain.tasks.compiler.building import licence_files
 from edgetrain.tasks.silence import quiet
 from training_jobs.checkpoints import Checkpoints, State, job_of
 from training_jobs.hyperparameters import Hyperparameters
@@ -78,7 +78,7 @@ def fit(
     if wanted.tune_backbone:
         _check_tunable(task, name)
     if wanted.tune_backbone and not base:  # the gradients of an untrained head would spoil the pretrained layers
-        from edgetrain.tasks.variables import program_weights
+        from edgetrain.tasks.compiler.variables import program_weights
 
         say("training the other layers first, with the backbone frozen")
         frozen = wanted.model_copy(update={"tune_backbone": False})

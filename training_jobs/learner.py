@@ -15,8 +15,8 @@ from edgetrain.errors import TrainingJobInvalid
 from edgetrain.runtime.evaluation import scores_of
 from edgetrain.runtime.features import Features, Seen
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.building import program_spec
 from edgetrain.tasks.calls import build_model
+from edgetrain.tasks.compiler.building import program_spec
 from training_jobs.hyperparameters import Hyperparameters
 
 #: Steps until the learning rate reaches its maximum, but at most a tenth of all steps.
@@ -37,7 +37,7 @@ class Learner:
         import keras
         import tensorflow as tf
 
-        from edgetrain.tasks.exporting import seeded
+        from edgetrain.tasks.compiler.exporting import seeded
         from edgetrain.tasks.tuning import TuningAdam, unfreeze
 
         tf.config.experimental.enable_op_determinism()
@@ -80,7 +80,7 @@ class Learner:
         """Load the weights of another training."""
         if not base:
             return
-        from edgetrain.tasks.variables import program_variables
+        from edgetrain.tasks.compiler.variables import program_variables
 
         variables = program_variables(self.model)
         shapes = {name: tuple(variable.shape) for name, variable in variables.items()}
@@ -165,7 +165,7 @@ def _interpreter(front: Any, spec: TaskSpec) -> Any:
     """Return LiteRT with a model's frozen layers, which it computes several times as fast as TensorFlow."""
     from ai_edge_litert.interpreter import Interpreter
 
-    from edgetrain.tasks.exporting import export_front
+    from edgetrain.tasks.compiler.exporting import export_front
 
     return Interpreter(model_content=export_front(front, spec), num_threads=os.cpu_count())
 

@@ -17,7 +17,7 @@ from edgetrain.contracts import TrainedModel
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import TrainingJobFailed
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.building import chosen_model
+from edgetrain.tasks.compiler.building import chosen_model
 from edgetrain.tasks.registry import file_of, get_task
 from training_jobs.folders import BASE_VARIABLE, JobFolders
 from training_jobs.hyperparameters import as_strings

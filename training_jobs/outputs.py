@@ -37,7 +37,7 @@ def save(
     A model with layers that a federation's clients cannot train is saved without a training program, and `say` reports this.
     """
     with quiet():
-        from edgetrain.tasks import variables
+        from edgetrain.tasks.compiler import variables
 
         folder, spec = folders.model, fitted.spec
         folder.mkdir(parents=True, exist_ok=True)
@@ -68,10 +68,10 @@ def save(
 
 def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> None:
     """Write the model in the formats for serving, training and opening it."""
-    from edgetrain.tasks import exporting
-    from edgetrain.tasks.freezing import freeze
+    from edgetrain.tasks.compiler import exporting
+    from edgetrain.tasks.compiler.freezing import freeze
+    from edgetrain.tasks.compiler.frozen_prefix import halves_of
     from edgetrain.tasks.models import with_ending
-    from edgetrain.tasks.splitting import halves_of
 
     model, spec = fitted.model, fitted.spec
     frozen = freeze(model, spec.model_copy(update={"features": None}))

@@ -15,9 +15,9 @@ from pathlib import Path
 
 from edgetrain.contracts import TrainedModel
 from edgetrain.errors import EdgetrainError, TrainingJobInvalid
-from edgetrain.garbage import collect_rarely
+from edgetrain.support.gc_tuning import collect_rarely
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.building import chosen_model
+from edgetrain.tasks.compiler.building import chosen_model
 from training_jobs.channels import Channel, read_base, read_channel, read_task, with_room
 from training_jobs.fitting import fit
 from training_jobs.folders import FAILURE_CHARACTERS, TEST, TRAIN, VALIDATION, JobFolders

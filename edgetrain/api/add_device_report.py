@@ -6,9 +6,9 @@ from datetime import datetime
 from edgetrain.api.callers import changing
 from edgetrain.api.http import NO_STORE, Request, Response, parameters, read_body
 from edgetrain.contracts import DeviceReport, ReportRow, Rollout, VersionFailure
-from edgetrain.devices.rollouts import stands_still
-from edgetrain.measures import Measures
+from edgetrain.fleet.rollouts import stands_still
 from edgetrain.stores.devices import DeviceStore
+from edgetrain.support.telemetry import Measures
 
 
 def add_device_report(

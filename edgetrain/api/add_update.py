@@ -13,7 +13,7 @@ from edgetrain.errors import RequestRefused, UpdateOutOfBounds, UpdateRefused
 from edgetrain.federated import headers, weights
 from edgetrain.federated.aggregation import Update, check_update
 from edgetrain.federated.bounds import kept_by_clients
-from edgetrain.masking.checks import read_masked_header
+from edgetrain.federated.masking.checks import read_masked_header
 from edgetrain.stores.base import StoredObject
 from edgetrain.stores.devices import DeviceStore
 

@@ -8,10 +8,10 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.devices.p256 import read_public
-from edgetrain.devices.tokens import check_token, read_token
 from edgetrain.errors import TokenRefused
+from edgetrain.fleet.tokens import check_token, read_token
 from edgetrain.stores.devices import DeviceStore
+from edgetrain.support.p256 import read_public
 
 SCHEME: Final = "bearer "
 #: A token may still be accepted for this long after it expires, because of clock differences and cached answers.

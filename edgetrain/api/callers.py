@@ -10,8 +10,8 @@ from edgetrain.api.http import Request
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import written
-from edgetrain.devices.purposes import purpose_of
 from edgetrain.errors import RequestRefused
+from edgetrain.fleet.purposes import purpose_of
 from edgetrain.stores.devices import DeviceStore
 
 ADMIN: Final = written("admin")

@@ -10,7 +10,7 @@ from edgetrain.api.ports import Endpoints, PictureStore
 from edgetrain.api.sent_pictures import metadata_name, sent_picture
 from edgetrain.detection.pictures import JPEG, PNG, media_type, shrink
 from edgetrain.errors import RequestRefused
-from edgetrain.measures import Measures
+from edgetrain.support.telemetry import Measures
 
 DEFAULT_TASK: Final = "objects"
 #: Media type -> file extension of the picture's key.

@@ -7,9 +7,9 @@ from typing import Final
 
 from edgetrain.api.http import NO_STORE, Request, Response, parameters, read_body
 from edgetrain.contracts import DeviceRow, Enrolment, EnrolmentRequest
-from edgetrain.devices.p256 import fingerprint, public_pem, read_public
 from edgetrain.errors import KeyInvalid, RequestRefused
 from edgetrain.stores.devices import DeviceStore
+from edgetrain.support.p256 import fingerprint, public_pem, read_public
 
 #: Hexadecimal digits of a device's id.
 ID_DIGITS: Final = 32

@@ -11,8 +11,8 @@ from edgetrain.api.get_latest_model import names
 from edgetrain.api.http import NO_STORE, Request, Response, parameters
 from edgetrain.api.ports import VersionStore
 from edgetrain.contracts import DeviceModel, Signed
-from edgetrain.devices.rollouts import version_for
 from edgetrain.errors import RequestRefused
+from edgetrain.fleet.rollouts import version_for
 from edgetrain.stores.devices import DeviceStore
 
 

@@ -18,8 +18,8 @@ from edgetrain.contracts import Feedback
 from edgetrain.detection.corrections import checked_objects
 from edgetrain.detection.pictures import JPEG, media_type, shrink
 from edgetrain.errors import ObjectNotFound, RequestRefused
-from edgetrain.reading.values import whole_of
 from edgetrain.stores.feedback import EXTENSIONS, FeedbackStore
+from edgetrain.text.values import whole_of
 
 EXPECTED: Final = (
     '{"picture": "<X-Picture-Id>", "task": "objects", "version": "1", "objects": [[class, xmin, ymin, xmax, ymax], ...]}, '

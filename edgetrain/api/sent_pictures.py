@@ -9,7 +9,7 @@ from urllib.parse import quote
 from edgetrain import limits
 from edgetrain.api.http import Request, shown
 from edgetrain.errors import RequestRefused
-from edgetrain.reading.json_text import JsonInvalid, parse_json
+from edgetrain.text.json_text import JsonInvalid, parse_json
 
 JSON: Final = "application/json"
 PICTURES: Final = ("image/jpeg", "image/png")

@@ -12,11 +12,11 @@ from typing import Final
 from pydantic import ValidationError
 
 from edgetrain import keys
-from edgetrain.archives import unpack
 from edgetrain.contracts import Manifest, ServedPointer, TaskSpec, TrainedModel, TrainingRecord
 from edgetrain.errors import DataInvalid
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import find_record, read_record, read_verified
+from edgetrain.support.archives import unpack
 
 #: The files needed to measure a version.
 MEASURED: Final = (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE)

@@ -11,10 +11,6 @@ from edgetrain.cli.commands import app as app_folder
 from edgetrain.cli.commands import (
     compare,
     data,
-    demo,
-    demo_central,
-    demo_edge,
-    demo_see,
     detect,
     device,
     devices,
@@ -43,15 +39,19 @@ from edgetrain.cli.commands import (
     verify,
     web,
 )
+from edgetrain.cli.demos.browsers import demo_edge
+from edgetrain.cli.demos.central import demo_central
+from edgetrain.cli.demos.federation import demo
+from edgetrain.cli.demos.see import demo_see
 from edgetrain.cli.groups import CONTEXT, Commands, print_help_without_command
 
-#: Panel -> its commands. `edgetrain NAME` is edgetrain/cli/commands/NAME.py.
+#: Panel -> its commands. `edgetrain NAME` is edgetrain/cli/commands/NAME.py; the demonstrations are in edgetrain/cli/demos/.
 CONTENTS: dict[str, dict[str, Any]] = {
     "Start here": {
-        "demo": demo.demo,
-        "demo-see": demo_see.demo_see,
-        "demo-edge": demo_edge.demo_edge,
-        "demo-central": demo_central.demo_central,
+        "demo": demo,
+        "demo-see": demo_see,
+        "demo-edge": demo_edge,
+        "demo-central": demo_central,
         "doctor": doctor.doctor,
         "app": app_folder.app,
         "remove": remove.remove,

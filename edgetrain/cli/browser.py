@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from edgetrain.errors import ExtraMissing
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, BrowserType

@@ -8,16 +8,16 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from edgetrain.application.places import application_dir, project_dir
 from edgetrain.cli import console
 from edgetrain.cli.interrupts import uninterrupted
 from edgetrain.cli.options import CloudName
+from edgetrain.deployment.places import application_dir, project_dir
 from edgetrain.errors import CloudNotRunning, UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.connection import Connection
-    from edgetrain.client.federation import Federation
-    from edgetrain.local.process import RunningCloud
+    from edgetrain.deployment.process import RunningCloud
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.federation import Federation
 
 DATA_DIR = ".edgetrain"
 #: Synthesised applications by the hash of their source, in the application's folder.
@@ -26,9 +26,9 @@ ENDPOINT = "AWS_ENDPOINT_URL"
 #: See `load_ahead`.
 LOADED_AHEAD = (
     "boto3.session",
-    "edgetrain.client.federation",
-    "edgetrain.client.pretrained",
-    "edgetrain.client.web_site",
+    "edgetrain.sdk.federation",
+    "edgetrain.sdk.pretrained",
+    "edgetrain.sdk.web_site",
 )
 LOCAL_PAUSE, AWS_PAUSE = 0.5, 3.0
 
@@ -49,11 +49,11 @@ def deploy_application(
         NodeMissing: the CDK needs Node.js, which is not installed.
         DeploymentFailed: a stack did not deploy.
     """
-    from edgetrain.local import deployment
+    from edgetrain.deployment import embedded
 
     application = application_dir()
-    assembly = deployment.assembly(application / ASSEMBLIES, progress, application)
-    return deployment.deploy(endpoint, assembly, progress, only)
+    assembly = embedded.assembly(application / ASSEMBLIES, progress, application)
+    return embedded.deploy(endpoint, assembly, progress, only)
 
 
 def load_ahead() -> None:
@@ -73,14 +73,14 @@ def start_cloud(folder: Path, port: int | None = None) -> "RunningCloud":
         CloudAlreadyRunning: a cloud uses this directory; it keeps running.
         PortInUse: another program uses the port.
     """
-    from edgetrain.local import process
+    from edgetrain.deployment import process
 
     return process.start(folder) if port is None else process.start(folder, port=port)
 
 
 def stop_cloud(folder: Path) -> None:
     """Stop the cloud, and ignore Ctrl-C until it has stopped."""
-    from edgetrain.local import process
+    from edgetrain.deployment import process
 
     with uninterrupted():
         process.stop(folder)
@@ -93,7 +93,7 @@ def connection(cloud: CloudName, data_dir: Path | None) -> "Connection":
         CloudNotRunning: no embedded cloud runs there.
         UsageError: `--cloud aws` conflicts with an endpoint in the environment.
     """
-    from edgetrain.client.connection import EMBEDDED_REGION, Connection
+    from edgetrain.sdk.connection import EMBEDDED_REGION, Connection
 
     endpoint = endpoint_of_environment()
     if cloud is CloudName.AWS:
@@ -124,7 +124,7 @@ def running_endpoint(data_dir: Path) -> str:
     Raises:
         CloudNotRunning: no cloud uses this directory.
     """
-    from edgetrain.local import process
+    from edgetrain.deployment import process
 
     running = process.status(data_dir)
     if running is None:
@@ -134,7 +134,7 @@ def running_endpoint(data_dir: Path) -> str:
 
 def no_cloud(data_dir: Path) -> str:
     """Return a message that no cloud uses a data directory, with the options for clouds that use others."""
-    from edgetrain.local import process
+    from edgetrain.deployment import process
 
     others = [f"`--data-dir {shlex.quote(str(running.data_dir))}`" for running in process.running_clouds()]
     hint = f"a cloud runs with {' and one with '.join(others)}" if others else "start one with `edgetrain up --detach`"
@@ -149,11 +149,11 @@ def federation(cloud: CloudName, data_dir: Path | None, task: str | None = None)
         NotDeployed: the application is not deployed there.
         TaskNotFound: the task does not exist.
     """
-    from edgetrain.client.federation import connect
+    from edgetrain.sdk.federation import connect
 
     deployed = connect(connection(cloud, data_dir))
     if task is not None:
-        from edgetrain.client.task_names import check_deployed, is_installed
+        from edgetrain.sdk.task_names import check_deployed, is_installed
 
         if not is_installed(task):
             check_deployed(deployed.models, task)
@@ -166,7 +166,7 @@ def check_task(task: str, cloud: CloudName, data_dir: Path | None) -> None:
     Raises:
         TaskNotFound: the task does not exist.
     """
-    from edgetrain.client.task_names import is_installed
+    from edgetrain.sdk.task_names import is_installed
 
     if not is_installed(task):
         federation(cloud, data_dir, task)

@@ -9,7 +9,7 @@ from edgetrain.cli.comparison_table import MEGABYTE, name_of
 from edgetrain.cli.plot import CENTRAL, FEDERATED, SETTINGS, save
 
 if TYPE_CHECKING:
-    from edgetrain.client.comparison_documents import ComparisonDocument
+    from edgetrain.sdk.comparison_documents import ComparisonDocument
 
 #: Colour, line style and marker of each way, which differ without colour as well.
 STYLES: Final = {

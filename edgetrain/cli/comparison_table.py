@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Final
 from edgetrain.cli import scores
 
 if TYPE_CHECKING:
-    from edgetrain.client.comparison_documents import ComparisonDocument, WayDocument
+    from edgetrain.sdk.comparison_documents import ComparisonDocument, WayDocument
 
 SCORE: Final = "score"
 HEADER: Final = (

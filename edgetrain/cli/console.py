@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TextIO
 
-from edgetrain.reading.printable import printable, printable_json
+from edgetrain.text.printable import printable, printable_json
 
 if TYPE_CHECKING:
     from pydantic import BaseModel

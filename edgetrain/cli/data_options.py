@@ -14,8 +14,8 @@ from edgetrain.cli.numbers import share
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.data import Split
     from edgetrain.datasets.sources import ClientSource
+    from edgetrain.sdk.data import Split
     from edgetrain.tasks.base import Task
 
 #: Option for a data source -> the options that can be combined with it.
@@ -195,7 +195,7 @@ class DataOptions:
             DatasetUnavailable: a public data set cannot be downloaded.
         """
         from edgetrain.cli.data_sources import source_of
-        from edgetrain.client.own_data import own_data
+        from edgetrain.sdk.own_data import own_data
 
         return own_data(task, self.clients, self.alpha, seed) if self.source() is None else source_of(self, task, seed)
 

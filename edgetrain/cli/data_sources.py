@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from edgetrain.cli import console
-from edgetrain.datasets.hold_out import HoldOut
 from edgetrain.datasets.sources import ClientSource
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.base import Task
 

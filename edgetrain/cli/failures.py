@@ -4,7 +4,7 @@ import re
 
 from edgetrain import errors
 from edgetrain.errors import EdgetrainError, ExtraMissing
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 
 DONE, FAILED, USERS_MISTAKE = 0, 1, 2
 

@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from rich.progress import Progress, TaskID
     from rich.table import Table
 
-    from edgetrain.client.federation import Federation
-    from edgetrain.client.following import RunProgress
-    from edgetrain.client.run_documents import RoundDocument, RunDocument
-    from edgetrain.federated.causes import Refused
+    from edgetrain.federated.refusal_groups import Refused
+    from edgetrain.sdk.federation import Federation
+    from edgetrain.sdk.following import RunProgress
+    from edgetrain.sdk.run_documents import RoundDocument, RunDocument
     from edgetrain.stores.starting import StartedRun
 
 COLUMNS = ("round", "trained", "refused", "examples", "loss", "accuracy", "seconds")
@@ -33,7 +33,7 @@ def follow_to_the_end(federation: "Federation", run: "StartedRun", *, as_json: b
         Interrupted: Ctrl-C; the run continues.
         EdgetrainError: the run failed; the class is that of the run's error.
     """
-    from edgetrain.client.following import why_it_failed
+    from edgetrain.sdk.following import why_it_failed
 
     if run.how == "complete":
         console.note(f"Run {run.run_id} is already complete.")
@@ -73,7 +73,7 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
 
 def watch(federation: "Federation", run: "StartedRun", where: "Console") -> "RunProgress":
     """Show the run on `where` until it ends, and return its last state."""
-    from edgetrain.client.following import RunWatcher, follow_run
+    from edgetrain.sdk.following import RunWatcher, follow_run
 
     where.print(f"run {run.run_id}", soft_wrap=True)
     looks = follow_run(RunWatcher(federation, run), interval=pause_between_looks(federation.is_local))
@@ -86,7 +86,7 @@ def watch_to_success(federation: "Federation", run: "StartedRun", where: "Consol
     Raises:
         EdgetrainError: the run failed; the class is that of the run's error.
     """
-    from edgetrain.client.following import why_it_failed
+    from edgetrain.sdk.following import why_it_failed
 
     if watch(federation, run, where).status != "SUCCEEDED":
         raise why_it_failed(federation, run)
@@ -94,7 +94,7 @@ def watch_to_success(federation: "Federation", run: "StartedRun", where: "Consol
 
 def show_lines(looks: "Iterable[RunProgress]", where: "Console") -> "RunProgress":
     """Print one line for each finished round, and the reasons for refused updates to standard error."""
-    from edgetrain.federated.causes import causes_of
+    from edgetrain.federated.refusal_groups import causes_of
 
     printed, last = 0, None
     for look in looks:
@@ -125,7 +125,7 @@ def picture(look: "RunProgress", bar: "Progress", *, lines: int | None = None) -
     from rich.console import Group
     from rich.text import Text
 
-    from edgetrain.federated.causes import causes_of
+    from edgetrain.federated.refusal_groups import causes_of
 
     refused: list[Refused] = [one for round_ in look.done for one in round_.refused]
     refused += look.live.refused if look.live else ()
@@ -236,7 +236,7 @@ def _known(last: "RunProgress | None") -> "RunProgress":
 
 def _document(federation: "Federation", run: "StartedRun", *, succeeded: bool) -> "RunDocument | None":
     """Return the run's document, or None if the execution was rejected and never took part in the run."""
-    from edgetrain.client.runs import read_run
+    from edgetrain.sdk.runs import read_run
 
     try:
         document = read_run(federation, run.run_id)

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 import typer
 
-from edgetrain.reading.paths import from_home
+from edgetrain.text.paths import from_home
 
 CONTEXT = {"help_option_names": ["-h", "--help"]}
 

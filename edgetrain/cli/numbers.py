@@ -2,7 +2,7 @@
 
 import typer
 
-from edgetrain.reading.values import share_of, whole_of
+from edgetrain.text.values import share_of, whole_of
 
 
 def share(typed: str | float) -> float:

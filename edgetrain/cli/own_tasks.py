@@ -7,17 +7,17 @@ from edgetrain.cli import console
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.federation import Federation
+    from edgetrain.sdk.federation import Federation
 
 
 def see_changes(federation: "Federation", typed: str, run_input: dict[str, Any]) -> None:
     """Rebuild the task's program for a new run if the task's file has changed. An existing run keeps its program.
 
     Raises:
-        EdgetrainError: see `edgetrain.client.task_changes.bring_up_to_date`.
+        EdgetrainError: see `edgetrain.sdk.task_changes.bring_up_to_date`.
     """
     from edgetrain import keys
-    from edgetrain.client.task_changes import bring_up_to_date
+    from edgetrain.sdk.task_changes import bring_up_to_date
     from edgetrain.tasks.registry import changeable_task
 
     run_id = run_input.get("run_id")
@@ -37,9 +37,9 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
 
     Raises:
         UsageError: the task's file was never uploaded.
-        EdgetrainError: see `edgetrain.client.task_changes.bring_up_to_date`.
+        EdgetrainError: see `edgetrain.sdk.task_changes.bring_up_to_date`.
     """
-    from edgetrain.client.task_changes import bring_up_to_date
+    from edgetrain.sdk.task_changes import bring_up_to_date
     from edgetrain.stores.current_task import find_job_archive, read_index, read_program
     from edgetrain.tasks.registry import changeable_task, task_names
 
@@ -60,7 +60,7 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
 
 def _note_changes(federation: "Federation", name: str, what: str) -> None:
     """Print a note if the task's file is in the current folder, and has changed since the import."""
-    from edgetrain.client.task_changes import is_outdated
+    from edgetrain.sdk.task_changes import is_outdated
     from edgetrain.tasks.registry import file_here
 
     file = file_here(name)

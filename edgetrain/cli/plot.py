@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-    from edgetrain.client.run_documents import RoundDocument
+    from edgetrain.sdk.run_documents import RoundDocument
 
 #: Colours of the Okabe-Ito palette, which suits all kinds of colour vision.
 FEDERATED, CENTRAL, AIM = "#0072B2", "#D55E00", "#767676"

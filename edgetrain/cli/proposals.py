@@ -10,7 +10,7 @@ from edgetrain.cli.data_options import DataOptions
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.datasets.table_survey import Learned
+    from edgetrain.datasets.tables.survey import Learned
     from edgetrain.tasks.base import Task
 
 
@@ -25,7 +25,7 @@ def task_for(name: str, options: DataOptions) -> Iterator["Task"]:
         DataFileInvalid: the data cannot be read.
     """
     from edgetrain.cli.data_sources import existing_folder
-    from edgetrain.tasks.beginning import write_new
+    from edgetrain.tasks.new_task import write_new
     from edgetrain.tasks.registry import get_task, new_file
 
     kind = options.source()
@@ -59,7 +59,7 @@ def _from_tables(
 ) -> tuple[str, list[str]]:
     """Return the source code of a task, and the reasons for its settings."""
     from edgetrain.datasets.proposals import task_source
-    from edgetrain.datasets.table_survey import survey_tables
+    from edgetrain.datasets.tables.survey import survey_tables
 
     survey = survey_tables(folder, label_column, learned, encoding)
     what, other = (f"{len(survey.classes)} classes", "numbers") if survey.classes else ("numbers", "classes")
@@ -74,7 +74,7 @@ def _from_tables(
 def _from_pictures(folder: Path) -> tuple[str, list[str]]:
     from edgetrain.datasets.class_folders import pictures_in
     from edgetrain.datasets.proposals import picture_task_source
-    from edgetrain.reading.headers import listed
+    from edgetrain.datasets.tables.headers import listed
 
     clients = pictures_in(folder)
     labels = sorted({label for pictures in clients.values() for label, _ in pictures})

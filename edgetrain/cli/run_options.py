@@ -5,7 +5,7 @@ from typing import Annotated, Any, Final
 
 import typer
 
-from edgetrain.reading.values import number_of
+from edgetrain.text.values import number_of
 
 HOW_IT_GOES: Final = "Run"
 HOW_CLIENTS_TRAIN: Final = "Client training"

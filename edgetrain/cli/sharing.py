@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from edgetrain.cli.steps import Say
-from edgetrain.local.failures import as_ours
+from edgetrain.deployment.failures import as_ours
 
 LOOK_SECONDS: Final = 0.5
 

@@ -6,8 +6,8 @@ from types import MappingProxyType
 from typing import Any
 
 from edgetrain.errors import UsageError
-from edgetrain.reading.json_files import name_of, read_json
-from edgetrain.reading.values import share_of
+from edgetrain.text.json_files import name_of, read_json
+from edgetrain.text.values import share_of
 
 DEFAULT_METRIC = "accuracy"
 

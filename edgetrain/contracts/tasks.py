@@ -16,7 +16,7 @@ Settings = TypeVar("Settings", bound=BaseModel)
 #: or objects in a picture.
 Kind = Literal["classification", "multilabel", "regression", "detection"]
 #: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, `centres` or `regions`
-#: (for detectors, `edgetrain.tasks.lowering.centres` and `regions`), or `own` for a function that the task defines.
+#: (for detectors, `edgetrain.tasks.compiler.lowering.centres` and `regions`), or `own` for a function that the task defines.
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
 
 
@@ -272,7 +272,7 @@ class PictureData(Contract):
 class Encoding(Contract):
     """The format of stored examples. A program that trains on them must have the same labels, in this order, and the same shapes.
 
-    `version` is that of the readers (`edgetrain.client.encoding`). `kind` is set if several labels or numbers are learned.
+    `version` is that of the readers (`edgetrain.sdk.encoding`). `kind` is set if several labels or numbers are learned.
     """
 
     version: int = Field(ge=1)

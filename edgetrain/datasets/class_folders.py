@@ -11,14 +11,14 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.formats import other_format
-from edgetrain.datasets.hold_out import HoldOut
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.sources import MOST_EXAMPLES, ClientPart, ClientSource, checked_examples
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import DataFileInvalid, PictureInvalid, UsageError
-from edgetrain.reading.classes import Classes
-from edgetrain.reading.folders import files_in, folders_in
 from edgetrain.tasks.base import Task
+from edgetrain.text.classes import Classes
+from edgetrain.text.folders import files_in, folders_in
 
 ENDINGS: Final = (".jpg", ".jpeg", ".png")
 LAYOUT: Final = "CLIENT/CLASS/picture.jpg"

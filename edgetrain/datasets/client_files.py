@@ -11,20 +11,20 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.copies import Beginnings, copies_among
-from edgetrain.datasets.hold_out import HoldOut as HoldOut
 from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
+from edgetrain.datasets.tables.columns import Wanted
+from edgetrain.datasets.tables.headers import listed
+from edgetrain.datasets.tables.sheet_choice import Form, NoLabels
+from edgetrain.datasets.tables.sheets import most_rows
+from edgetrain.datasets.tables.table import Table, in_order, read_table
+from edgetrain.datasets.tables.targets import Targets
+from edgetrain.datasets.train_test_split import HoldOut as HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.reading.classes import Classes
-from edgetrain.reading.columns import Wanted
-from edgetrain.reading.folders import files_in, shown_in
-from edgetrain.reading.headers import listed
-from edgetrain.reading.sheet_choice import Form, NoLabels
-from edgetrain.reading.sheets import most_rows
-from edgetrain.reading.tables import Table, in_order, read_table
-from edgetrain.reading.targets import Targets
 from edgetrain.runtime.examples import expected_number, first_outside, read_arrays
 from edgetrain.tasks.base import Task
+from edgetrain.text.classes import Classes
+from edgetrain.text.folders import files_in, shown_in
 
 #: A client's whole table is in memory: with ten columns it takes some 300 MB.
 MOST_ROWS: Final = 1_000_000

@@ -14,7 +14,7 @@ from edgetrain.datasets.remarks import Remarks
 from edgetrain.datasets.sources import MOST_EXAMPLES
 from edgetrain.datasets.splits import OwnSplit
 from edgetrain.datasets.subsets import Subset
-from edgetrain.reading.json_files import read_member
+from edgetrain.text.json_files import read_member
 
 LABEL_STUDIO: Final = "Label Studio"
 

@@ -8,9 +8,9 @@ import numpy.typing as npt
 
 from edgetrain.datasets.coco_file import Category
 from edgetrain.datasets.remarks import Remarks
+from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import Classes, plain
-from edgetrain.reading.headers import listed
+from edgetrain.text.classes import Classes, plain
 
 #: Programs' names for a category that is not a class.
 NOTHING: Final = frozenset({"background", "ignore"})

@@ -16,8 +16,8 @@ from edgetrain.datasets.coco_things import Things, ThingTable, box_of
 from edgetrain.datasets.formats import COCO, format_of_file
 from edgetrain.datasets.remarks import Remarks
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.json_files import read_entries, read_member
-from edgetrain.reading.values import flag_of, number_of, whole_of
+from edgetrain.text.json_files import read_entries, read_member
+from edgetrain.text.values import flag_of, number_of, whole_of
 
 EXPECTED: Final = "expected a COCO file with images, annotations and categories"
 #: The fields of an entry that are kept.

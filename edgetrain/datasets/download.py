@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Final
 from urllib.request import Request
 
-from edgetrain.application.locks import locked
-from edgetrain.archives import unpack
 from edgetrain.datasets.public import PublicDataset
 from edgetrain.errors import DatasetUnavailable
-from edgetrain.proxies import urlopen
-from edgetrain.user_cache import writable_folder
+from edgetrain.support.archives import unpack
+from edgetrain.support.locks import locked
+from edgetrain.support.proxies import urlopen
+from edgetrain.support.user_cache import writable_folder
 
 #: Seconds to wait for a connection, and for each piece.
 TIMEOUT: Final = 10

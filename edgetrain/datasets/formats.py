@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.folders import files_below
-from edgetrain.reading.text import encoding_of
+from edgetrain.text.decoding import encoding_of
+from edgetrain.text.folders import files_below
 
 #: Bytes that are read of a file, and files with the same extension that are read in each folder.
 LOOKED_AT: Final = 65_536

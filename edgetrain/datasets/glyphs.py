@@ -119,7 +119,7 @@ def _hershey(name: str) -> Any:
 
 def _installed() -> Path:
     # late import: the training image has this module, but no application
-    from edgetrain.application.npm import npm_package
+    from edgetrain.deployment.npm import npm_package
 
     return npm_package(FONTSOURCE)
 

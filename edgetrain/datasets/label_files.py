@@ -13,10 +13,10 @@ from edgetrain.datasets.remarks import Remarks
 from edgetrain.datasets.splits import WORDS, OwnSplit, words_of
 from edgetrain.datasets.subsets import Subset
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.code_pages import decode_known
-from edgetrain.reading.numbers import number_in
-from edgetrain.reading.text import decode
-from edgetrain.reading.values import number_of
+from edgetrain.text.code_pages import decode_known
+from edgetrain.text.decoding import decode
+from edgetrain.text.numbers import number_in
+from edgetrain.text.values import number_of
 
 #: Extensions of the pictures that can be read, and of all pictures: the others are found too, so that a remark can name the reason.
 READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})

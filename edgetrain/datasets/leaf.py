@@ -15,12 +15,12 @@ from edgetrain import keys
 from edgetrain.datasets import leaf_text
 from edgetrain.datasets.leaf_samples import lists_of, read_samples
 from edgetrain.datasets.sources import MOST_EXAMPLES, ClientPart, ClientSource, checked_client
+from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.folders import files_in
-from edgetrain.reading.headers import listed
-from edgetrain.reading.json_files import read_member, read_members
-from edgetrain.reading.values import whole_of
 from edgetrain.tasks.base import Task
+from edgetrain.text.folders import files_in
+from edgetrain.text.json_files import read_member, read_members
+from edgetrain.text.values import whole_of
 
 #: The two halves of a data set, and whether they are for testing.
 HALVES: Final = {"train": False, "test": True}

@@ -10,10 +10,10 @@ import numpy.typing as npt
 from edgetrain.datasets.leaf_text import has_text, read_next, read_texts
 from edgetrain.datasets.sources import checked_examples
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import Classes
-from edgetrain.reading.values import number_of
 from edgetrain.runtime.examples import check_form
 from edgetrain.tasks.base import Task
+from edgetrain.text.classes import Classes
+from edgetrain.text.values import number_of
 
 Array = npt.NDArray[Any]
 

@@ -7,8 +7,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.characters import UNKNOWN, Alphabet
 from edgetrain.tasks.base import Task
+from edgetrain.text.characters import UNKNOWN, Alphabet
 
 #: A role's examples are in memory together: some 250 bytes each. The longest role of Shakespeare has some 60,000.
 MOST_EXAMPLES: Final = 200_000

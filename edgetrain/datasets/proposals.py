@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Sequence
 from typing import Final
 
-from edgetrain.datasets.table_survey import Spread, TableSurvey
+from edgetrain.datasets.tables.survey import Spread, TableSurvey
 
 #: Units between the inputs and the output.
 WIDTH: Final = 32

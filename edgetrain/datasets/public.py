@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import DatasetUnavailable, UsageError
-from edgetrain.reading.folders import files_below
-from edgetrain.reading.paths import from_home
+from edgetrain.text.folders import files_below
+from edgetrain.text.paths import from_home
 
 #: Names a folder with one subfolder for each data set. If it is set, nothing is downloaded.
 VARIABLE: Final = "EDGETRAIN_DATASETS"

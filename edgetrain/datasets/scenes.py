@@ -18,7 +18,7 @@ from PIL import Image, ImageEnhance
 from edgetrain.datasets.boxes import Box
 from edgetrain.datasets.pictures import AnnotatedPicture, PictureCollection
 from edgetrain.errors import ExtraMissing, UsageError
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 
 Rgb = npt.NDArray[np.uint8]
 

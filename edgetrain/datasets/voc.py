@@ -10,8 +10,8 @@ from edgetrain.datasets.label_files import NO_SPLIT, LabelledPictures, TextFiles
 from edgetrain.datasets.voc_file import VocFile, read_voc
 from edgetrain.datasets.voc_layout import pictures_of, splits_of
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import plain
-from edgetrain.reading.folders import files_below
+from edgetrain.text.classes import plain
+from edgetrain.text.folders import files_below
 
 OTHER_XML: Final = "Skipped XML files that are not in Pascal VOC format"
 NO_PICTURE: Final = "Skipped XML files whose image is missing or has another XML file"

@@ -15,7 +15,7 @@ from edgetrain.datasets.coco_file import NO_BOX
 from edgetrain.datasets.formats import VOC, format_of_file
 from edgetrain.datasets.label_files import Labelled, TextFiles, coordinate
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.values import flag_of
+from edgetrain.text.values import flag_of
 
 CORNERS: Final = ("xmin", "ymin", "xmax", "ymax")
 #: An encoding in the XML declaration, unless it is Unicode: editors save in another one and leave the declaration.

@@ -13,7 +13,7 @@ from edgetrain.datasets.label_files import READABLE, TextFiles, is_picture, spli
 from edgetrain.datasets.picture_folder import path_of
 from edgetrain.datasets.splits import OwnSplit, split_of, words_of
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import plain
+from edgetrain.text.classes import plain
 
 #: Words in the names of folders that distinguish annotations from pictures, and nothing else.
 KINDS: Final = PICTURES | {

@@ -12,7 +12,7 @@ from edgetrain.datasets.yolo_config import find_config, read_config
 from edgetrain.datasets.yolo_labels import read_labels
 from edgetrain.datasets.yolo_layout import LabelFiles, find_splits
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.folders import files_below
+from edgetrain.text.folders import files_below
 
 BACKGROUND: Final = "Images without a label file, which count as images without objects"
 NO_PICTURE: Final = "Skipped label files that belong to no imported image"

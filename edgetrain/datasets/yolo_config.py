@@ -11,9 +11,9 @@ from edgetrain.datasets.formats import YOLO, formats_in, refusal
 from edgetrain.datasets.label_files import TextFiles
 from edgetrain.datasets.picture_folder import Places
 from edgetrain.datasets.splits import WORDS, OwnSplit
+from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.headers import listed
-from edgetrain.reading.values import whole_of
+from edgetrain.text.values import whole_of
 
 YAML: Final = (".yaml", ".yml")
 CONFIGS: Final = (*YAML, ".data")

@@ -12,8 +12,8 @@ from edgetrain.datasets.picture_folder import Places, path_of
 from edgetrain.datasets.splits import OwnSplit, split_of
 from edgetrain.datasets.yolo_config import YoloConfig, is_list_of_classes
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import plain
-from edgetrain.reading.folders import files_below, files_in
+from edgetrain.text.classes import plain
+from edgetrain.text.folders import files_below, files_in
 
 #: The word in a folder's name that is replaced to get the folder of the labels, and its replacements.
 IMAGES: Final = re.compile(r"(?<![a-z])(?:(?:jpeg)?images?|imgs?)(?![a-z])", re.IGNORECASE)

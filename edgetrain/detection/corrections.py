@@ -6,7 +6,7 @@ from typing import Any, Final
 from edgetrain import limits
 from edgetrain.contracts import ObjectRow
 from edgetrain.errors import ObjectsInvalid
-from edgetrain.reading.values import whole_of
+from edgetrain.text.values import whole_of
 
 ROW: Final = "[class, xmin, ymin, xmax, ymax]"
 #: How much of an invalid value an error message shows.

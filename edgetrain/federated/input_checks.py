@@ -10,7 +10,7 @@ from edgetrain.contracts import FEWEST_MASKED, NEW_INPUT, Contract, PrivacySetti
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated import hand_over, number_format
 from edgetrain.federated.input_sentences import sentence_of, short
-from edgetrain.federated.liars import check_rule
+from edgetrain.federated.robust_checks import check_rule
 
 Input = TypeVar("Input", bound=Contract)
 #: Below this, a float represents every integer.

@@ -10,7 +10,7 @@ from pydantic.fields import FieldInfo
 
 from edgetrain.contracts import Contract
 from edgetrain.keys import ID_PATTERN
-from edgetrain.reading.values import number_of
+from edgetrain.text.values import number_of
 
 #: Length to which a message truncates a value.
 SHOWN_CHARACTERS: Final = 60

@@ -29,7 +29,7 @@ def select(clients: Sequence[ClientData], count: int, seed: int, round_number: i
 def draw(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[ClientData, ...]:
     """Return clients that were drawn independently, each with the probability `expected` / clients, sorted by id.
 
-    Their number is random, as the privacy accounting assumes (`edgetrain.federated.accounting`). Without the secret `seed`
+    Their number is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`). Without the secret `seed`
     nobody can find out who was drawn.
     """
     chosen = (

@@ -1,7 +1,7 @@
 """Insert weights into a model's file without TensorFlow.
 
-LiteRT stores each weight as one block of bytes. The build (`edgetrain.tasks.templates`) cuts these blocks out of a frozen model and
-records in task.json their positions and the order of their axes.
+LiteRT stores each weight as one block of bytes. The build (`edgetrain.tasks.compiler.templates`) cuts these blocks out of a frozen model
+and records in task.json their positions and the order of their axes.
 """
 
 from collections.abc import Mapping

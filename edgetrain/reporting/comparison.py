@@ -3,9 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from edgetrain import prices
 from edgetrain.contracts import metric_of
-from edgetrain.reporting import numbers
+from edgetrain.reporting import numbers, prices
 from edgetrain.reporting.charts import DASHES, Chart, Line, Point, draw
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.facts import RunFacts

@@ -11,10 +11,11 @@ from dataclasses import dataclass
 from math import ceil
 from typing import Final
 
-from edgetrain import limits, prices
+from edgetrain import limits
 from edgetrain.contracts import RunInput
-from edgetrain.prices import Price
+from edgetrain.reporting import prices
 from edgetrain.reporting.facts import CountedRound, RunFacts
+from edgetrain.reporting.prices import Price
 
 #: Memory of the functions (a test compares it with the deployed templates).
 BIG_MB: Final = limits.LAMBDA_VCPU_MB

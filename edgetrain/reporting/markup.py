@@ -4,7 +4,7 @@ import html
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from edgetrain.reading.printable import printable
+from edgetrain.text.printable import printable
 
 VOID: Final = frozenset({"meta", "br", "hr", "col"})
 Child = object

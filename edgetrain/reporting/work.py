@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from statistics import median
 from typing import Any
 
-from edgetrain import __version__, prices
-from edgetrain.reporting import numbers
+from edgetrain import __version__
+from edgetrain.reporting import numbers, prices
 from edgetrain.reporting.charts import Chart, Line, draw
 from edgetrain.reporting.costs import Cost, batches, bytes_out_of_clients
 from edgetrain.reporting.facts import RoundFacts, RunFacts

@@ -18,11 +18,11 @@ from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import headers, weights
 from edgetrain.federated.aggregation import Sink, TileSum, Update, sum_updates
 from edgetrain.federated.bounds import kept_by_clients
-from edgetrain.federated.clipping import count_unclipped
 from edgetrain.federated.combining import combine_updates
-from edgetrain.federated.norm_limits import norm_limit
+from edgetrain.federated.masking.summing import sum_masked
+from edgetrain.federated.privacy.clipping import count_unclipped
+from edgetrain.federated.privacy.norm_limits import norm_limit
 from edgetrain.federated.strategies import get_rule
-from edgetrain.masking.summing import sum_masked
 from edgetrain.rounds.shared import RoundStores, read_exchanged
 from edgetrain.stores.base import ObjectStore, Written, read_record, write_record
 from edgetrain.stores.run_history import read_run_record

@@ -7,7 +7,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts import Cohort, Fleet, InviteDevicesRequest, OpenRound, RunRecord, StoredFile
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import invitations
-from edgetrain.federated.norm_limits import norm_limit
+from edgetrain.federated.privacy.norm_limits import norm_limit
 from edgetrain.federated.schedules import client_rate
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import ObjectStore, read_record, sha256_of

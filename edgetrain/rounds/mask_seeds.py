@@ -9,8 +9,8 @@ from edgetrain.contracts import Cohort, Masks, Receipt, Refusal, RunInput, RunRe
 from edgetrain.errors import InvalidRunInput, UpdateRefused, UpdateSeedUnreadable
 from edgetrain.federated.headers import read_header
 from edgetrain.federated.input_checks import check_masks
-from edgetrain.masking.asking import MaskKeeper
-from edgetrain.masking.checks import seed_of
+from edgetrain.federated.masking.asking import MaskKeeper
+from edgetrain.federated.masking.checks import seed_of
 from edgetrain.rounds.shared import RoundStores
 
 NONCE_BYTES: Final = 16

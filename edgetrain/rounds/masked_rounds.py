@@ -16,9 +16,9 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.federated.headers import ByteSource
+from edgetrain.federated.masking.formats import numbers_of
+from edgetrain.federated.masking.summing import Unmasked
 from edgetrain.federated.weights import chunks
-from edgetrain.masking.formats import numbers_of
-from edgetrain.masking.summing import Unmasked
 from edgetrain.rounds.mask_seeds import mask_keeper, question_of
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import ObjectStore, open_verified

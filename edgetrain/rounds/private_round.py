@@ -1,6 +1,6 @@
 """The special steps when a private round is closed: add noise to the sum, choose its divisor, and record the privacy loss.
 
-`edgetrain.verification` repeats these steps with the same functions.
+`edgetrain.rounds.verification` repeats these steps with the same functions.
 """
 
 import hashlib
@@ -10,10 +10,10 @@ from typing import Protocol
 from edgetrain import keys
 from edgetrain.contracts import Cohort, RoundPrivacy, RunRecord, SpentPrivacy, TaskSpec
 from edgetrain.errors import DataInvalid
-from edgetrain.federated.clipping import next_clip_norm, noise_of_sum
 from edgetrain.federated.headers import ByteSource
-from edgetrain.federated.norm_limits import sigma_of
-from edgetrain.federated.private_sums import Noise, seed_of
+from edgetrain.federated.privacy.clipping import next_clip_norm, noise_of_sum
+from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.privacy.private_sums import Noise, seed_of
 from edgetrain.stores.base import ObjectStore
 
 #: Opens the store with the secrets of private runs, to which only one role has access.

@@ -19,9 +19,9 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated import sampling
-from edgetrain.federated.accounting import epsilon_of, noise_of, share_of
-from edgetrain.federated.norm_limits import FIRST_NORM
-from edgetrain.federated.private_sums import seed_of
+from edgetrain.federated.privacy.accounting import epsilon_of, noise_of, share_of
+from edgetrain.federated.privacy.norm_limits import FIRST_NORM
+from edgetrain.federated.privacy.private_sums import seed_of
 from edgetrain.rounds.private_round import Seeds, read_secret
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import ObjectStore, find_record, read_record, write_record

@@ -16,8 +16,8 @@ from edgetrain.contracts import (
     SelectedCohort,
 )
 from edgetrain.federated import sampling
+from edgetrain.federated.masking.formats import format_of
 from edgetrain.federated.schedules import scheduled
-from edgetrain.masking.formats import format_of
 from edgetrain.rounds.shared import Clock, RoundStores, read_run_index
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.stores.run_history import read_run_record

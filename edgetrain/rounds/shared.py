@@ -7,12 +7,12 @@ from typing import Protocol
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, Refusal, RunPosition, RunRecord, RunRow, TaskSpec
 from edgetrain.errors import QuorumNotReached
-from edgetrain.federated.causes import causes_of
-from edgetrain.masking.asking import MaskKeeper
-from edgetrain.measures import Measures
+from edgetrain.federated.masking.asking import MaskKeeper
+from edgetrain.federated.refusal_groups import causes_of
 from edgetrain.stores.base import ObjectStore, read_record
 from edgetrain.stores.ledger import Ledger
 from edgetrain.stores.tickets import TicketStore
+from edgetrain.support.telemetry import Measures
 
 Clock = Callable[[], float]
 

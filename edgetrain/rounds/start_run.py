@@ -26,7 +26,7 @@ from edgetrain.contracts import (
 from edgetrain.errors import DataInvalid, InvalidRunInput, ModelNotFound, ObjectNotFound, RunTakenOver
 from edgetrain.federated import hand_over, sampling
 from edgetrain.federated.input_checks import check_delta, check_resumable, parse_input
-from edgetrain.federated.liars import check_rule
+from edgetrain.federated.robust_checks import check_rule
 from edgetrain.rounds.mask_seeds import masks_for
 from edgetrain.rounds.shared import Clock, RoundStores, position, read_exchanged
 from edgetrain.stores.base import find_record, read_record, read_verified, write_record

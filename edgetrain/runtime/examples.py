@@ -10,8 +10,8 @@ import numpy.typing as npt
 
 from edgetrain.contracts import Kind
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import Classes
 from edgetrain.runtime.label_arrays import classes_of_steps, numbers, several_labels
+from edgetrain.text.classes import Classes
 
 Array = npt.NDArray[Any]
 FloatArray = npt.NDArray[np.float32]

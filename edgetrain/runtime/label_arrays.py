@@ -7,7 +7,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.reading.classes import Classes
+from edgetrain.text.classes import Classes
 
 Array = npt.NDArray[Any]
 

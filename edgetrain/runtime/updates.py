@@ -14,7 +14,7 @@ from edgetrain.errors import DataInvalid, UpdateLate
 from edgetrain.federated import weights
 from edgetrain.federated.bounds import bound_of, check_norm, check_values, kept_by_clients, norm_of
 from edgetrain.federated.moments import without_moments
-from edgetrain.federated.private_sums import protect
+from edgetrain.federated.privacy.private_sums import protect
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import Adam, draws_of, steps_of
 
@@ -120,7 +120,7 @@ def _encoded(program: TrainingProgram, assignment: Assignment, delta: Tensors, e
     if assignment.masks is None:
         return weights.encode(delta, metadata)
     # Imported late: functions without secure aggregation lack `cryptography`.
-    from edgetrain.masking.updates import masked_update
+    from edgetrain.federated.masking.updates import masked_update
 
     return masked_update(delta, program.spec, assignment.number_format, assignment.masks, metadata)
 

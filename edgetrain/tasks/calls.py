@@ -12,11 +12,11 @@ from pydantic import ValidationError
 from edgetrain.contracts import ClientSettings, Contract, TensorSpec
 from edgetrain.errors import EdgetrainError, TaskInvalid
 from edgetrain.federated.input_sentences import sentence_of, short
-from edgetrain.reading.source_lines import line_of
 from edgetrain.runtime import examples
 from edgetrain.runtime.examples import FloatArray
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.short import of_class
+from edgetrain.tasks.model_file import of_class
+from edgetrain.text.source_lines import line_of
 
 #: Classes that a task uses in its attributes, by their names in Pydantic's errors.
 SETTINGS: Final[Mapping[str, type[Contract]]] = {kind.__name__: kind for kind in (ClientSettings, TensorSpec)}
@@ -44,7 +44,7 @@ def models_of(task: Task) -> Mapping[str, Callable[[], Any]]:
 def build_model(task: Task, name: str) -> Any:
     """Build one of the task's Keras models, with a single input and logits as output (`edgetrain.tasks.models`).
 
-    Its `loss` and `own_metrics` are the task's (`edgetrain.tasks.losses`).
+    Its `loss` and `own_metrics` are the task's (`edgetrain.tasks.compiler.losses`).
 
     Raises:
         LayerNotSupported: its inputs or outputs cannot be trained.
@@ -61,7 +61,7 @@ def build_model(task: Task, name: str) -> Any:
             f"{_file_of(task)}: model {name!r} expects examples of the shape {list(shapes[0])}: expected {list(task.x.shape)}, "
             f"as x{of_class(type(task))}"
         )
-    from edgetrain.tasks.losses import loss_for, metrics_for
+    from edgetrain.tasks.compiler.losses import loss_for, metrics_for
     from edgetrain.tasks.models import ending_of, over_input, with_logits
 
     with _naming_the_line(task, f"model {name!r}"):

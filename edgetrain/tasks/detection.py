@@ -1,4 +1,4 @@
-"""Detect objects in pictures by their centres (`edgetrain.tasks.lowering.centres` has the papers and the loss).
+"""Detect objects in pictures by their centres (`edgetrain.tasks.compiler.lowering.centres` has the papers and the loss).
 
 The data define the classes, and how many objects a picture may have. The small network learns from scratch, and needs thousands of
 pictures; `edgetrain.tasks.photographs` has a pretrained one. It has no batch normalisation: a client has too few pictures for statistics,

@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.archives import pack, unpack
+from edgetrain.support.archives import pack, unpack
 from edgetrain.tasks import objects
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.built_programs import BuiltProgram
+from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.own import file_of_task
 from edgetrain.tasks.sources import files_of
 

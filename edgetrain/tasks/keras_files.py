@@ -11,14 +11,14 @@ from keras import InputSpec
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ExtraMissing, UsageError
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.building import INITIAL_SEED
-from edgetrain.tasks.exporting import seeded
+from edgetrain.tasks.compiler.building import INITIAL_SEED
+from edgetrain.tasks.compiler.exporting import seeded
+from edgetrain.tasks.compiler.variables import program_variables, weight_specs
 from edgetrain.tasks.models import over_input
 from edgetrain.tasks.silence import quiet
 from edgetrain.tasks.tuning import unfreeze
-from edgetrain.tasks.variables import program_variables, weight_specs
 
 Weights = Mapping[str, npt.NDArray[np.float32]]
 #: Packages with which Keras converts to ONNX.

@@ -13,7 +13,7 @@ from keras import Input, Model, layers
 
 from edgetrain import keys
 from edgetrain.tasks import objects
-from edgetrain.tasks.half_precision import CONVOLUTIONS, operator_of
+from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 
 #: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
 OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from edgetrain.errors import ExtraMissing, TaskInvalid
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
+from edgetrain.support.user_cache import cache_folder
 from edgetrain.tasks.silence import quiet
-from edgetrain.user_cache import cache_folder
 
 #: Raised with every change of the result.
 FORMAT: Final = 3

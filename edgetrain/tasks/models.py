@@ -11,9 +11,9 @@ from keras import Input, Model, activations, layers, tree
 
 from edgetrain.contracts import Kind, TensorSpec
 from edgetrain.errors import LayerNotSupported
-from edgetrain.tasks.differentiating.refusals import unusable
-from edgetrain.tasks.differentiating.settings import check_layers, layers_within
-from edgetrain.tasks.differentiating.tracing import Traced
+from edgetrain.tasks.compiler.differentiating.refusals import unusable
+from edgetrain.tasks.compiler.differentiating.settings import check_layers, layers_within
+from edgetrain.tasks.compiler.differentiating.tracing import Traced
 
 #: Kinds whose losses convert logits into probabilities themselves, and TensorFlow's operators that would do so.
 LEARNED_BY_LOGITS: Final = ("classification", "multilabel")

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import keys
-from edgetrain.archives import pack
 from edgetrain.contracts import DetectorInput, DetectorSpec, GoldenTest, SsdAnchors, SsdDecoder
 from edgetrain.errors import PackageMissing
+from edgetrain.support.archives import pack
 
 TASK: Final = "objects"
 PACKAGE: Final = "@mediapipe/objectron"
@@ -98,8 +98,8 @@ def pretrained_files(package: Path | None = None) -> dict[str, bytes]:
     if package is None and (folder := os.environ.get(FOLDER_VARIABLE)):
         return {file.name: file.read_bytes() for file in Path(folder).iterdir()}
     # Imported late: the training image has this module, but no application.
-    from edgetrain.application.files import bundled_file
-    from edgetrain.application.npm import npm_package
+    from edgetrain.deployment.files import bundled_file
+    from edgetrain.deployment.npm import npm_package
 
     package = package or npm_package(PACKAGE)
     assets = _assets(package)

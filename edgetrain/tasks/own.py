@@ -13,12 +13,12 @@ from typing import Any, Final
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.errors import EdgetrainError, TaskInvalid, TaskNotFound
 from edgetrain.keys import ID_PATTERN
-from edgetrain.reading.source_lines import line_of
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.kinds import complaint_about
-from edgetrain.tasks.short import of_class, prepare_keras, short_task, subject_of
+from edgetrain.tasks.model_file import of_class, prepare_keras, short_task, subject_of
 from edgetrain.tasks.sources import digest_of, make_importable, read_sources
+from edgetrain.text.source_lines import line_of
 
 GROUP: Final = "edgetrain.tasks"
 ENDING: Final = ".py"
@@ -55,7 +55,7 @@ def is_file(task: str) -> bool:
 
 
 def task_of_file(path: Path) -> Task:
-    """Return the one task that a file defines: a class, or a `model` (`edgetrain.tasks.short`). The file is executed, like an import.
+    """Return the one task that a file defines: a class, or a `model` (`edgetrain.tasks.model_file`). The file is executed, like an import.
 
     Raises:
         TaskNotFound: there is no such file.

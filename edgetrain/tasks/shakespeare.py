@@ -12,9 +12,9 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, TensorSpec
-from edgetrain.reading.characters import Alphabet
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.plays import lines_of_role
+from edgetrain.text.characters import Alphabet
 
 if TYPE_CHECKING:
     import keras

@@ -13,12 +13,12 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final
 
-from edgetrain.reading.text import encoding_of
+from edgetrain.text.decoding import encoding_of
 
 INIT: Final = "__init__.py"
 #: Extensions of files that affect a program, unlike data.
 READ: Final = (".keras", ".h5", ".hdf5", ".safetensors", ".json", ".toml", ".txt", ".yaml", ".yml")
-#: A program's id covers the versions of these modules separately (`edgetrain.tasks.built_programs`).
+#: A program's id covers the versions of these modules separately (`edgetrain.tasks.compiler.built_programs`).
 OURS: Final = "edgetrain"
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final
 import keras
 import numpy as np
 
-from edgetrain.tasks.differentiating.settings import layers_within
+from edgetrain.tasks.compiler.differentiating.settings import layers_within
 
 #: The learning rate of pretrained layers, relative to that of the others: larger steps would erase what they have learned.
 RATE_SHARE: Final = 0.01
@@ -25,7 +25,7 @@ def unfreeze(model: Any) -> list[Any]:
 
 
 def round_to_half(variables: Collection[Any]) -> None:
-    """Round variables to float16, in which a LiteRT file then stores them (`edgetrain.tasks.half_precision`)."""
+    """Round variables to float16, in which a LiteRT file then stores them (`edgetrain.tasks.compiler.half_precision`)."""
     for variable in variables:
         variable.assign(variable.numpy().astype(np.float16).astype(np.float32))
 

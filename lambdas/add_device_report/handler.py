@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 from functools import partial
 
 from edgetrain.api.add_device_report import add_device_report
-from edgetrain.functions.route_entry import devices, serve_route
-from edgetrain.measures import Measures
+from edgetrain.lambda_entry.route_entry import devices, serve_route
+from edgetrain.support.telemetry import Measures
 
 measures = Measures()
 handler = serve_route(partial(add_device_report, devices(), measures, partial(datetime.now, UTC)), measures)

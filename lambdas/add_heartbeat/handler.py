@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.add_heartbeat import add_heartbeat
-from edgetrain.functions.route_entry import rounds, serve_route
+from edgetrain.lambda_entry.route_entry import rounds, serve_route
 
 handler = serve_route(partial(add_heartbeat, rounds()))

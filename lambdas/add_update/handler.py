@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.add_update import add_update
-from edgetrain.functions.route_entry import devices, rounds, serve_route
+from edgetrain.lambda_entry.route_entry import devices, rounds, serve_route
 
 handler = serve_route(partial(add_update, rounds(), devices()))

@@ -4,7 +4,7 @@ from functools import partial
 
 from edgetrain.central.promote_model import check_endpoint
 from edgetrain.contracts import Promotion
-from edgetrain.functions.state_entry import round_stores, serve_state
-from edgetrain.functions.training_entry import promotions
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.training_entry import promotions
 
 handler = serve_state(Promotion, partial(check_endpoint, round_stores(), promotions()))

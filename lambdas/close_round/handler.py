@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import RoundRequest
-from edgetrain.functions.state_entry import NoiseSeeds, round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import NoiseSeeds, round_stores, serve_state
 from edgetrain.rounds.close_round import close_round
 
 handler = serve_state(RoundRequest, partial(close_round, round_stores(), seeds=NoiseSeeds()))

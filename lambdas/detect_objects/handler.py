@@ -5,8 +5,8 @@ from functools import partial
 from edgetrain import limits
 from edgetrain.api.deadline import Deadline
 from edgetrain.api.detect_objects import detect_objects
-from edgetrain.functions.route_entry import endpoints, pictures, serve_route
-from edgetrain.measures import Measures
+from edgetrain.lambda_entry.route_entry import endpoints, pictures, serve_route
+from edgetrain.support.telemetry import Measures
 
 deadline = Deadline(limits.DETECTION_SECONDS)
 measures = Measures()

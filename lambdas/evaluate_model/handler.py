@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import RoundRequest
-from edgetrain.functions.state_entry import AssumedClients, round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import AssumedClients, round_stores, serve_state
 from edgetrain.rounds.evaluate_model import evaluate_model
 from edgetrain.rounds.train_client import Programs
 

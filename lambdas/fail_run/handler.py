@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import FailRunRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 from edgetrain.rounds.fail_run import fail_run
 
 handler = serve_state(FailRunRequest, partial(fail_run, round_stores()))

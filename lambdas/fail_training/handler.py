@@ -4,6 +4,6 @@ from functools import partial
 
 from edgetrain.central.ending import fail_training
 from edgetrain.contracts import FailTrainingRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 
 handler = serve_state(FailTrainingRequest, partial(fail_training, round_stores()))

@@ -4,6 +4,6 @@ from functools import partial
 
 from edgetrain.api.catalogue import Catalogue
 from edgetrain.api.get_latest_model import get_latest_model
-from edgetrain.functions.route_entry import models, serve_route
+from edgetrain.lambda_entry.route_entry import models, serve_route
 
 handler = serve_route(partial(get_latest_model, Catalogue(models())))

@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.get_next_task import get_next_task
-from edgetrain.functions.route_entry import rounds, serve_route
+from edgetrain.lambda_entry.route_entry import rounds, serve_route
 
 handler = serve_route(partial(get_next_task, rounds()))

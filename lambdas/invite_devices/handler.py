@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import InviteDevicesRequest
-from edgetrain.functions.state_entry import round_stores, serve_state, waiting_tasks
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state, waiting_tasks
 from edgetrain.rounds.invite_devices import invite_devices
 
 handler = serve_state(InviteDevicesRequest, partial(invite_devices, round_stores(), waiting_tasks()))

@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.list_feedback import list_feedback
-from edgetrain.functions.route_entry import feedback, serve_route
+from edgetrain.lambda_entry.route_entry import feedback, serve_route
 
 handler = serve_route(partial(list_feedback, feedback()))

@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.list_runs import list_runs
-from edgetrain.functions.route_entry import runs, serve_route
+from edgetrain.lambda_entry.route_entry import runs, serve_route
 
 handler = serve_route(partial(list_runs, runs()))

@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.list_tasks import list_tasks
-from edgetrain.functions.route_entry import models, serve_route
+from edgetrain.lambda_entry.route_entry import models, serve_route
 
 handler = serve_route(partial(list_tasks, models()))

@@ -4,7 +4,7 @@ from functools import partial
 
 from edgetrain.central.promote_model import promote_model
 from edgetrain.contracts import PromoteModelRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
-from edgetrain.functions.training_entry import endpoints, promotions
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.training_entry import endpoints, promotions
 
 handler = serve_state(PromoteModelRequest, partial(promote_model, round_stores(), promotions(), endpoints()))

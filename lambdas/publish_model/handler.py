@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import PublishModelRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 from edgetrain.rounds.publish_model import publish_model
 
 handler = serve_state(PublishModelRequest, partial(publish_model, round_stores()))

@@ -4,6 +4,6 @@ from functools import partial
 
 from edgetrain.central.register_model import register_model
 from edgetrain.contracts import TrainingRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 
 handler = serve_state(TrainingRequest, partial(register_model, round_stores()))

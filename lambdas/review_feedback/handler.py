@@ -4,6 +4,6 @@ from datetime import UTC, datetime
 from functools import partial
 
 from edgetrain.api.review_feedback import review_feedback
-from edgetrain.functions.route_entry import feedback, serve_route
+from edgetrain.lambda_entry.route_entry import feedback, serve_route
 
 handler = serve_route(partial(review_feedback, feedback(), partial(datetime.now, UTC)))

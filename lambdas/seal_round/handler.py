@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import RoundRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 from edgetrain.rounds.seal_round import seal_round
 
 handler = serve_state(RoundRequest, partial(seal_round, round_stores()))

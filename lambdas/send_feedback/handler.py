@@ -5,6 +5,6 @@ from functools import partial
 
 from edgetrain.api.catalogue import Catalogue
 from edgetrain.api.send_feedback import send_feedback
-from edgetrain.functions.route_entry import feedback, models, serve_route
+from edgetrain.lambda_entry.route_entry import feedback, models, serve_route
 
 handler = serve_route(partial(send_feedback, feedback(), Catalogue(models()), partial(datetime.now, UTC)))

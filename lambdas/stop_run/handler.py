@@ -3,6 +3,6 @@
 from functools import partial
 
 from edgetrain.api.stop_run import stop_run
-from edgetrain.functions.route_entry import runs, serve_route
+from edgetrain.lambda_entry.route_entry import runs, serve_route
 
 handler = serve_route(partial(stop_run, runs()))

@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import TrainClientRequest
-from edgetrain.functions.state_entry import AssumedClients, serve_state
+from edgetrain.lambda_entry.state_entry import AssumedClients, serve_state
 from edgetrain.rounds.train_client import Programs, train_client
 
 handler = serve_state(TrainClientRequest, partial(train_client, AssumedClients(), Programs()))

@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.contracts import WriteReportRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
 from edgetrain.rounds.write_report import write_report
 
 handler = serve_state(WriteReportRequest, partial(write_report, round_stores()))

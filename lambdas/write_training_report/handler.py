@@ -4,7 +4,7 @@ from functools import partial
 
 from edgetrain.central.write_training_report import write_training_report
 from edgetrain.contracts import WriteTrainingReportRequest
-from edgetrain.functions.state_entry import round_stores, serve_state
-from edgetrain.functions.training_entry import jobs
+from edgetrain.lambda_entry.state_entry import round_stores, serve_state
+from edgetrain.lambda_entry.training_entry import jobs
 
 handler = serve_state(WriteTrainingReportRequest, partial(write_training_report, round_stores(), jobs()))

@@ -13,14 +13,14 @@ from aws_cdk import aws_stepfunctions as sfn
 from aws_cdk import aws_stepfunctions_tasks as tasks
 from constructs import Construct
 
+from edgetrain.cdk.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, without_resource
+from edgetrain.cdk.delivered_logs import delivered_logs
+from edgetrain.cdk.invocation import invoke
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.nag import acknowledge_resources
+from edgetrain.cdk.retries import NO_INSTANCE, TRIES_OF_STARTING_JOBS, TRIES_OF_WAITING_FOR_INSTANCES, Tries
+from edgetrain.cdk.storage import Storage
 from edgetrain.contracts import JOB_FIELDS
-from stacks.constructs.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, without_resource
-from stacks.constructs.delivered_logs import delivered_logs
-from stacks.constructs.invocation import invoke
-from stacks.constructs.least_privilege_function import LeastPrivilegeFunction
-from stacks.constructs.retries import NO_INSTANCE, TRIES_OF_STARTING_JOBS, TRIES_OF_WAITING_FOR_INSTANCES, Tries
-from stacks.nag import acknowledge_resources
-from stacks.storage import Storage
 
 #: The rule that tells Step Functions about the end of a training job. AWS manages it, and defines its name.
 WAITING_RULE: Final = "StepFunctionsGetEventsForSageMakerTrainingJobsRule"

@@ -14,8 +14,8 @@ from aws_cdk import aws_lambda as lambda_
 from constructs import Construct
 
 from edgetrain import limits
-from stacks.constructs.delivered_logs import delivered_logs
-from stacks.nag import acknowledge
+from edgetrain.cdk.delivered_logs import delivered_logs
+from edgetrain.cdk.nag import acknowledge
 
 #: The stage, and so the first part of every path: CloudFront passes on `/api/...` unchanged.
 STAGE: Final = "api"

@@ -1,4 +1,4 @@
-"""The metrics of the alarms and the dashboard: AWS's own, and those that the functions write (`edgetrain.measures`)."""
+"""The metrics of the alarms and the dashboard: AWS's own, and those that the functions write (`edgetrain.support.telemetry`)."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -8,8 +8,8 @@ from aws_cdk import Duration
 from aws_cdk import aws_cloudwatch as cloudwatch
 
 from edgetrain import limits
-from edgetrain.measures import COLD_START, KINDS, REASON, SERVICE, TASK
-from stacks.constructs.least_privilege_function import folder_of
+from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.support.telemetry import COLD_START, KINDS, REASON, SERVICE, TASK
 
 PERIOD: Final = Duration.minutes(5)
 HOUR: Final = Duration.hours(1)
@@ -82,7 +82,7 @@ class Workflow(Functions):
     def measure(
         self, name: str, *, statistic: str = "Sum", label: str | None = None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
-        """Return one of `edgetrain.measures.KINDS`, which belongs to the state at the beginning of its name.
+        """Return one of `edgetrain.support.telemetry.KINDS`, which belongs to the state at the beginning of its name.
 
         Raises:
             KeyError: there is no such metric.

@@ -13,10 +13,10 @@ from aws_cdk import aws_stepfunctions as sfn
 from constructs import Construct
 
 from edgetrain import keys
-from stacks.constructs.access import Access, Objects, Rows
-from stacks.nag import acknowledge, acknowledge_resources
+from edgetrain.cdk.access import Access, Objects, Rows
+from edgetrain.cdk.nag import acknowledge, acknowledge_resources
+from edgetrain.cdk.storage import Storage
 from stacks.packaging.notebooks import notebook_project
-from stacks.storage import Storage
 
 #: It includes Python 3.12.
 PLATFORM: Final = "notebook-al2023-v1"

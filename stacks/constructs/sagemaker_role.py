@@ -7,9 +7,9 @@ from aws_cdk import ArnFormat, Stack
 from aws_cdk import aws_iam as iam
 from constructs import Construct
 
-from stacks.constructs.access import Access
-from stacks.nag import acknowledge_resources
-from stacks.storage import Storage
+from edgetrain.cdk.access import Access
+from edgetrain.cdk.nag import acknowledge_resources
+from edgetrain.cdk.storage import Storage
 
 NO_RESOURCE: Final = (
     "ecr:GetAuthorizationToken and cloudwatch:PutMetricData: IAM defines no resources for them; the metrics' namespace is fixed "

@@ -8,12 +8,12 @@ from aws_cdk import aws_s3_assets as assets
 from aws_cdk import aws_sagemaker as sagemaker
 from constructs import Construct
 
-from stacks.constructs.access import Access, Objects
+from edgetrain.cdk.access import Access, Objects
+from edgetrain.cdk.storage import Storage
 from stacks.constructs.container_image import ContainerImage
 from stacks.constructs.metrics import VARIANT
 from stacks.constructs.sagemaker_role import SageMakerRole
 from stacks.serving import Serving
-from stacks.storage import Storage
 
 #: The prefix of the log group for the containers' output. The endpoint's name, which is generated later, follows it.
 LOG_GROUPS: Final = "/aws/sagemaker/Endpoints/*"

@@ -10,8 +10,8 @@ from aws_cdk import aws_cloudfront_origins as origins
 from aws_cdk import aws_s3 as s3
 from constructs import Construct, Node
 
+from edgetrain.cdk.nag import acknowledge
 from edgetrain.errors import UsageError
-from stacks.nag import acknowledge
 
 #: The page at `/`.
 INDEX: Final = "index.html"
@@ -162,7 +162,7 @@ class WebSite(Construct):
             error_responses=[
                 cloudfront.ErrorResponse(http_status=status, ttl=Duration.seconds(0)) for status in NOT_KEPT
             ],
-            # The file's own Cache-Control header defines how long it may be cached (edgetrain/client/web_site.py).
+            # The file's own Cache-Control header defines how long it may be cached (edgetrain/sdk/web_site.py).
             default_behavior=cloudfront.BehaviorOptions(
                 origin=origins.S3BucketOrigin.with_origin_access_control(self.bucket, origin_access_control=access),
                 viewer_protocol_policy=cloudfront.ViewerProtocolPolicy.REDIRECT_TO_HTTPS,

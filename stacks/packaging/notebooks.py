@@ -4,8 +4,8 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import UsageError
-from stacks.packaging.layers import PROJECT
 from stacks.packaging.serving import image_context
+from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "notebooks"
 #: The files that `make` installs from, and the notebooks' imports, including the stacks, so that an embedded cloud can run there.

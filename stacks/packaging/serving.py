@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from edgetrain.application.sources import sources
+from edgetrain.deployment.packaging.archive import digest
+from edgetrain.deployment.sources import sources
 from edgetrain.tasks import objects
-from stacks.packaging.archive import digest
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 
 CACHE: Final = PROJECT / "build" / "serving"
 DOCKERFILE: Final = "training_jobs/Dockerfile"
@@ -23,7 +23,7 @@ CONTEXT: Final = (
     DOCKERFILE,
     "requirements/serve.lock",
     *("edgetrain/__init__.py", "edgetrain/contracts/*.py", "edgetrain/errors.py", "edgetrain/keys.py"),
-    "edgetrain/limits.py",
+    *("edgetrain/limits.py", "edgetrain/moved.py"),
     *(
         f"edgetrain/detection/{module}.py"
         for module in ("__init__", "anchors", "boxes", "detections", "pictures", "structure", "suppression")
@@ -39,11 +39,10 @@ CONTEXT: Final = (
 TRAINING_CONTEXT: Final = (
     DOCKERFILE,
     *("requirements/train.lock", "requirements/train-gpu.lock"),
-    *("edgetrain/__init__.py", "edgetrain/errors.py", "edgetrain/installation.py", "edgetrain/keys.py"),
-    *("edgetrain/archives.py", "edgetrain/garbage.py", "edgetrain/limits.py", "edgetrain/user_cache.py"),
+    *(f"edgetrain/{module}.py" for module in ("__init__", "errors", "keys", "limits", "moved")),
     *(
         f"edgetrain/{package}/**/*.py"
-        for package in ("contracts", "datasets", "detection", "federated", "reading", "runtime", "tasks")
+        for package in ("contracts", "datasets", "detection", "federated", "runtime", "support", "tasks", "text")
     ),
     "training_jobs/*.py",
 )

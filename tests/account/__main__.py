@@ -16,14 +16,14 @@ from datetime import UTC, datetime
 import pytest
 from boto3.session import Session
 
-from edgetrain import prices
 from edgetrain.cli.doctor.account import Wanted, of_the_account
 from edgetrain.cli.interrupts import signals_interrupt, uninterrupted
 from edgetrain.cli.options import CloudName
-from edgetrain.client.connection import Connection
-from edgetrain.client.removal import deployed_stacks, remove
+from edgetrain.deployment.naming import PREFIX_VARIABLE
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.naming import PREFIX_VARIABLE
+from edgetrain.reporting import prices
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.removal import deployed_stacks, remove
 from tests.account import page
 from tests.account.estimate import estimate, total
 from tests.account.stacks import deploy

@@ -1,6 +1,7 @@
 """Estimate the maximum cost of the tests from list prices, before anything is deployed."""
 
-from edgetrain import limits, prices
+from edgetrain import limits
+from edgetrain.reporting import prices
 from edgetrain.reporting.costs import STATES_OF_A_ROUND, CostLine
 from tests.target import Allowance
 

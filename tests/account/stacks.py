@@ -1,10 +1,10 @@
-"""Deploy the stacks of a session with the CDK's command line. `edgetrain.client.removal` deletes them."""
+"""Deploy the stacks of a session with the CDK's command line. `edgetrain.sdk.removal` deletes them."""
 
 import subprocess
 
-from edgetrain.client.connection import Connection
-from edgetrain.naming import PREFIX_VARIABLE
-from stacks.node import node_environment
+from edgetrain.deployment.naming import PREFIX_VARIABLE
+from edgetrain.deployment.node import node_environment
+from edgetrain.sdk.connection import Connection
 from tests.session_cloud import PROJECT
 
 #: The stack that the tests need. Its dependencies are deployed with it.

@@ -15,13 +15,13 @@ from playwright.sync_api import Browser, BrowserContext, expect
 from edgetrain import keys
 from edgetrain.cli.browser import PROGRAMS, browser, find_browser
 from edgetrain.cli.commands.up import furnish
-from edgetrain.cli.photographs import PHOTOGRAPHS, photograph
-from edgetrain.client.hold_out import hold_out
-from edgetrain.client.models import find_model
-from edgetrain.client.serving import promote
-from edgetrain.client.sign_in import connect_sign_in
-from edgetrain.client.users import invite
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
 from edgetrain.contracts import DataIndex, DatasetPointer, FileEntry
+from edgetrain.sdk.client_tests import hold_out
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.serving import promote
+from edgetrain.sdk.sign_in import connect_sign_in
+from edgetrain.sdk.users import invite
 from edgetrain.stores.base import read_record
 from edgetrain.stores.promotions import Promotions
 from tests.e2e.page import TestedPage, Watch

@@ -4,7 +4,7 @@ from typing import Any
 
 from playwright.sync_api import Request
 
-from edgetrain.cli.learn_page import LearnPage
+from edgetrain.cli.demos.learn_page import LearnPage
 from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.integration.federation.conftest import TASK, Player
 

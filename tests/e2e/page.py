@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 
 from playwright.sync_api import BrowserContext, ConsoleMessage, Locator, Page, Request
 
-from edgetrain.cli.learn_page import drag_finger
-from edgetrain.cli.see_page import SeePage
+from edgetrain.cli.demos.learn_page import drag_finger
+from edgetrain.cli.demos.see_page import SeePage
 
 #: Records violations of the content security policy for the tests.
 POLICY_SPY = """

@@ -5,8 +5,8 @@ import subprocess
 import sys
 
 from edgetrain.cli.browser import browser, find_browser
-from edgetrain.cli.learn_page import LearnPage
-from edgetrain.cli.see_page import SeePage
+from edgetrain.cli.demos.learn_page import LearnPage
+from edgetrain.cli.demos.see_page import SeePage
 from edgetrain.errors import NetworkMissing
 from localcloud.nearby.addresses import own_address
 

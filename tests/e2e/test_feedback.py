@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from edgetrain.client.feedback import connect_feedback
 from edgetrain.contracts import Feedback
+from edgetrain.sdk.feedback import connect_feedback
 from tests.e2e.conftest import PHONE
 from tests.e2e.test_accessibility import tab_to
 

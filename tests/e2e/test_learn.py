@@ -10,11 +10,11 @@ from playwright.sync_api import Request, expect
 from sklearn.datasets import load_digits
 
 from edgetrain import keys
-from edgetrain.cli.learn_page import LearnPage
+from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.contracts import Receipt, SealedRound, UpdateOffer
 from edgetrain.federated import weights
+from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.base import read_record
-from edgetrain.verification.verify_run import verify_run
 from tests.e2e.conftest import SCREENS, Open, Site
 from tests.e2e.learn_page import requests_of, start_open
 from tests.e2e.test_views import Looking

@@ -12,14 +12,14 @@ import pytest
 import requests
 from playwright.sync_api import expect
 
-from edgetrain.cli.learn_page import LearnPage
-from edgetrain.client.importing import import_task
+from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.contracts import TaskSpec, Ticket
 from edgetrain.datasets.leaf import LeafSource
-from edgetrain.edge.training import assignment_of
+from edgetrain.device.training import assignment_of
 from edgetrain.federated import weights
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.updates import make_update
+from edgetrain.sdk.importing import import_task
 from edgetrain.tasks.femnist import Femnist
 from tests.e2e.conftest import PATIENCE_MS, Open
 from tests.e2e.learn_page import requests_of, start_open

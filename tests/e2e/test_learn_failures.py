@@ -8,7 +8,7 @@ import pytest
 import requests
 from playwright.sync_api import Route, expect
 
-from edgetrain.cli.learn_page import LearnPage
+from edgetrain.cli.demos.learn_page import LearnPage
 from tests.e2e.conftest import PASSWORD, PATIENCE_MS, TOKENS, Open, Site
 from tests.e2e.learn_page import start_open
 from tests.e2e.page import Watch

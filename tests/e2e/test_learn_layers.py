@@ -11,7 +11,7 @@ from edgetrain.contracts import ClientSettings
 from edgetrain.federated import weights
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import draws_of
-from tests.unit.tasks.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded
+from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded
 from tests.unit.tasks.networks import exported_of
 
 pytestmark = pytest.mark.slow

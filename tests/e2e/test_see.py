@@ -6,7 +6,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
-from edgetrain.cli.photographs import PHOTOGRAPHS
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS
 from tests.e2e.conftest import PASSWORD, PHONE
 from tests.e2e.page import overlap
 

@@ -7,7 +7,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import Page, expect
 
-from edgetrain.cli.learn_page import LearnPage
+from edgetrain.cli.demos.learn_page import LearnPage
 from tests.e2e.conftest import SCREENS
 from tests.e2e.watch_page import WatchPage
 from tests.session_cloud import PROJECT

@@ -11,7 +11,7 @@ from unittest import mock
 from urllib.parse import parse_qs
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.client.connection import Connection
+from edgetrain.sdk.connection import Connection
 from localcloud.functions import Executor, InvocationError, Result
 from localcloud.functions.process import FunctionProcess, Order
 from localcloud.functions.wording import Ending, Outcome
@@ -149,7 +149,7 @@ class FaultyCloud:
 
     def __init__(self, data_dir: Path, places: int) -> None:
         """`places` is the number of concurrent trainings for tasks without an endpoint. Half as many run for tasks with one."""
-        from edgetrain.local.process import settings
+        from edgetrain.deployment.process import settings
         from localcloud.cloud import EmbeddedCloud
         from localcloud.server import CloudServer
 

@@ -10,15 +10,15 @@ from typing import Any
 import numpy as np
 from sklearn.datasets import load_digits
 
-from edgetrain.client import devices
-from edgetrain.client.connection import Connection
-from edgetrain.client.outputs import read_outputs
-from edgetrain.client.publisher import connect_publisher
-from edgetrain.edge.disk import Disk
-from edgetrain.edge.enrolling import join
-from edgetrain.edge.http import UrllibHttp
-from edgetrain.edge.starting import open_participant
+from edgetrain.device.disk import Disk
+from edgetrain.device.enrolling import join
+from edgetrain.device.http import UrllibHttp
+from edgetrain.device.starting import open_participant
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
+from edgetrain.sdk import devices
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.outputs import read_outputs
+from edgetrain.sdk.publisher import connect_publisher
 from tests.faults.injector import Injector
 from tests.faults.runs import CLIENTS, TASK, Runs
 from tests.session_cloud import say

@@ -6,19 +6,19 @@ from dataclasses import dataclass
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.client.connection import Connection
-from edgetrain.client.data import Split, import_data
-from edgetrain.client.federation import connect
-from edgetrain.client.hold_out import hold_out
-from edgetrain.client.programs import upload_program
-from edgetrain.client.runs import state_of
 from edgetrain.contracts import ClosedRound, Manifest, SealedRound
 from edgetrain.errors import RunNotFound
+from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.sdk.client_tests import hold_out
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.data import Split, import_data
+from edgetrain.sdk.federation import connect
+from edgetrain.sdk.programs import upload_program
+from edgetrain.sdk.runs import state_of
 from edgetrain.stores.base import read_record
 from edgetrain.stores.executions import Execution
-from edgetrain.tasks.building import load_or_build
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
-from edgetrain.verification.verify_run import verify_run
 from tests.faults.playing import Playing, is_typed, require, sha256
 
 TASK, MODEL, CLIENTS, ROUNDS = "digits", "mlp", 3, 2

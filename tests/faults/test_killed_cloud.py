@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from edgetrain.cli.cloud import deploy_application
-from edgetrain.client.connection import Connection
-from edgetrain.local import process
-from edgetrain.local.process import RunningCloud
+from edgetrain.deployment import process
+from edgetrain.deployment.process import RunningCloud
+from edgetrain.sdk.connection import Connection
 from localcloud.tests.waiting import eventually
 from tests.faults.faults import Fault, Kind, Where
 from tests.faults.players import BROKEN, FAILED, SAME, Case, Verdict

@@ -8,16 +8,16 @@ from queue import SimpleQueue
 from typing import Any
 
 from edgetrain import keys
-from edgetrain.client.client_data import import_clients
-from edgetrain.client.connection import Connection
-from edgetrain.client.data import Split, import_data
-from edgetrain.client.federation import connect
-from edgetrain.client.trainings import connect_trainings, read_training
 from edgetrain.contracts import Manifest, ServedPointer, TensorSpec
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.scenes import GeneratedScenes
 from edgetrain.errors import TrainingNotFound
+from edgetrain.sdk.client_data import import_clients
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.data import Split, import_data
+from edgetrain.sdk.federation import connect
+from edgetrain.sdk.trainings import connect_trainings, read_training
 from edgetrain.stores.base import read_digested, read_record
 from edgetrain.stores.executions import Execution
 from edgetrain.tasks.base import Task

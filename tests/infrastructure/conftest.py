@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from stacks.node import use_node
-from stacks.packaging.archive import write_zip
-from stacks.packaging.layers import LayerArchives
+from edgetrain.deployment.node import use_node
+from edgetrain.deployment.packaging.archive import write_zip
+from edgetrain.deployment.packaging.layers import LayerArchives
+from edgetrain.deployment.targets import Target, aws_target, host_target
 from stacks.packaging.serving import DOCKERFILE, ServingArtifacts
-from stacks.targets import Target, aws_target, host_target
 from tests.infrastructure.reading import Assembly
 
 use_node()  # before anything imports the CDK

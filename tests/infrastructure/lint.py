@@ -10,8 +10,8 @@ from typing import Final
 import cfnlint.api
 from cfnlint.config import ManualArgs
 
-from stacks.packaging.layers import PROJECT
-from stacks.targets import aws_target
+from edgetrain.deployment.targets import aws_target
+from stacks.project import PROJECT
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import CENTRAL, FEDERATED, Assembly
 
@@ -52,7 +52,7 @@ def _of_machines(assembly: Assembly, folder: Path) -> list[str]:
             text = text.replace(name, value)
         path = folder / f"{stack}.asl.json"
         path.write_text(text)
-        command = [sys.executable, "-m", "stacks.node", str(VALIDATOR), "--json-path", str(path)]
+        command = [sys.executable, "-m", "edgetrain.deployment.node", str(VALIDATOR), "--json-path", str(path)]
         done = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True, check=False)
         if done.returncode:
             found.append(f"{stack}: {done.stdout}{done.stderr}")

@@ -9,7 +9,7 @@ import pytest
 
 from edgetrain import contracts
 from edgetrain.contracts import Contract
-from stacks.targets import aws_target
+from edgetrain.deployment.targets import aws_target
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import CENTRAL, Assembly, grants
 

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.deployment.packaging.archive import write_zip
 from edgetrain.errors import UsageError
 from stacks.checks import CHECKS, Synthesised, check_assembly, problems, read_assembly
-from stacks.packaging.archive import write_zip
 from tests.infrastructure.reading import EDGE, FEDERATED, OBSERVABILITY, STACKS, Assembly, short
 from tests.infrastructure.test_functions import FUNCTIONS
 

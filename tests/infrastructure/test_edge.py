@@ -8,7 +8,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.api.openapi import document, text_of
 from edgetrain.errors import UsageError
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 from tests.infrastructure.reading import EDGE, INFERENCE, Assembly, grants, short, text
 
 #: Route -> its key, its rate limit per second and its burst limit.

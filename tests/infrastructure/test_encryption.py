@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from stacks.targets import aws_target
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import (
     CENTRAL,

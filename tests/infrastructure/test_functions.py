@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
+from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.rounds import READS_SEEDS
 from edgetrain.reporting.costs import MEMORY_MB
-from stacks.constructs.least_privilege_function import folder_of
-from stacks.federated import READS_SEEDS
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 from tests.infrastructure.reading import CENTRAL, EDGE, FEDERATED, STACKS, Assembly, text
 
 #: State -> memory, timeout, and whether it runs training programs.
@@ -196,10 +196,10 @@ def test_a_states_folder_is_its_name(state: str, folder: str) -> None:
 def test_a_missing_handler_is_one_sentence(aws: Assembly, tmp_path: Path) -> None:
     from aws_cdk import App
 
+    from edgetrain.deployment.targets import aws_target
     from edgetrain.errors import UsageError
     from stacks.federated import FederatedStack
     from stacks.storage import StorageStack
-    from stacks.targets import aws_target
     from tests.infrastructure.conftest import stand_ins
 
     app = App()

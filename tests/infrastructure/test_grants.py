@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 import pytest
 
 from edgetrain import keys
-from stacks.federated import GLOBALS, INITIAL, RUN, STATES
+from edgetrain.cdk.rounds import GLOBALS, INITIAL, RUN, STATES
 from tests.infrastructure.reading import FEDERATED, Assembly, grants, listed, short, statements, text
 
 #: The functions that may assume a client's role.

@@ -15,7 +15,7 @@ IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
 
 def synthesise(folder: Path, **context: str) -> Assembly:
     """Synthesise only storage and endpoints."""
-    from stacks import nag
+    from edgetrain.cdk import nag
     from stacks.application import make_app
     from stacks.inference import InferenceStack
     from stacks.serving import serving_of
@@ -153,7 +153,13 @@ def checkout(folder: Path) -> Path:
         path = folder / pattern.replace("**/", "").replace("*", "module")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(pattern)
-    for name in ("tests/test.py", "docs/page.md", "edgetrain/local/cloud.py", "training_jobs/fitting.py", "README.md"):
+    for name in (
+        "tests/test.py",
+        "docs/page.md",
+        "edgetrain/deployment/cloud.py",
+        "training_jobs/fitting.py",
+        "README.md",
+    ):
         path = folder / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(name)
@@ -165,13 +171,21 @@ def test_the_context_has_exactly_the_images_files(tmp_path: Path) -> None:
     context = image_context(tmp_path / "cache", project)
     held = {path.relative_to(context).as_posix() for path in context.rglob("*") if path.is_file()}
     assert {"training_jobs/Dockerfile", "requirements/serve.lock", "edgetrain/contracts/module.py"} <= held
-    assert not [name for name in held if name.startswith(("tests/", "docs/", "edgetrain/local")) or "fitting" in name]
+    assert not [
+        name for name in held if name.startswith(("tests/", "docs/", "edgetrain/deployment")) or "fitting" in name
+    ]
 
 
 def test_the_images_tag_depends_only_on_its_content(tmp_path: Path) -> None:
     project = checkout(tmp_path / "project")
     before = image_context(tmp_path / "cache", project)
-    for name in ("tests/test.py", "docs/page.md", "edgetrain/local/cloud.py", "README.md", "training_jobs/fitting.py"):
+    for name in (
+        "tests/test.py",
+        "docs/page.md",
+        "edgetrain/deployment/cloud.py",
+        "README.md",
+        "training_jobs/fitting.py",
+    ):
         (project / name).write_text("changed")
     assert image_context(tmp_path / "cache", project) == before
     for name in ("edgetrain/errors.py", "training_jobs/Dockerfile", "requirements/serve.lock"):

@@ -12,10 +12,11 @@ from pathlib import Path
 import pytest
 
 from edgetrain import limits
-from stacks.constructs.layers import EXTRAS
-from stacks.packaging.archive import unpacked_bytes
-from stacks.packaging.layers import CODE_PACKAGES, PROJECT, LayerArchives, build_layers
-from stacks.targets import host_target
+from edgetrain.cdk.layers import EXTRAS
+from edgetrain.deployment.packaging.archive import unpacked_bytes
+from edgetrain.deployment.packaging.layers import CODE_PACKAGES, LayerArchives, build_layers
+from edgetrain.deployment.targets import host_target
+from stacks.project import PROJECT
 
 #: Packages in Lambda's Python runtime.
 OF_THE_RUNTIME = ("boto3", "botocore", "s3transfer", "dateutil", "urllib3")
@@ -81,7 +82,7 @@ except PictureInvalid:
 
 @pytest.fixture(scope="module")
 def archives() -> LayerArchives:
-    return build_layers(host_target())
+    return build_layers(host_target(), PROJECT)
 
 
 @pytest.fixture(scope="module")
@@ -133,16 +134,11 @@ def test_the_code_layer_has_the_modules_for_lambda(archives: LayerArchives) -> N
     packages = {name.split("/")[0] for name in inside if "/" in name}
     assert packages == set(CODE_PACKAGES)
     assert {name for name in inside if "/" not in name} == {
-        *(
-            "__init__.py",
-            "archives.py",
-            "errors.py",
-            "installation.py",
-            "keys.py",
-            "limits.py",
-            "measures.py",
-            "prices.py",
-        )
+        "__init__.py",
+        "errors.py",
+        "keys.py",
+        "limits.py",
+        "moved.py",
     }
 
 

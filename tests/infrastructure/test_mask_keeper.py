@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
+from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from localcloud.iam import Policy, decide
 from localcloud.iam.evaluator import Permissions, Question
@@ -17,7 +18,6 @@ from stacks.checks import check_assembly
 from stacks.federated import FederatedStack
 from stacks.mask_keeper import KeeperSettings, MaskKeeperStack
 from stacks.storage import StorageStack
-from stacks.targets import aws_target
 from tests.infrastructure.conftest import stand_ins
 from tests.infrastructure.reading import EDGE, FEDERATED, STACKS, STORAGE, Assembly, grants, statements, text
 

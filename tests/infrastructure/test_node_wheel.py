@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 
 
 @pytest.mark.parametrize(
@@ -15,7 +15,7 @@ from stacks.packaging.layers import PROJECT
 )
 def test_it_runs_on_the_wheel(command: tuple[str, ...]) -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "stacks.node", *command, "--version"],
+        [sys.executable, "-m", "edgetrain.deployment.node", *command, "--version"],
         cwd=PROJECT,
         env={name: value for name, value in os.environ.items() if name != "PATH"} | {"PATH": os.devnull},
         capture_output=True,

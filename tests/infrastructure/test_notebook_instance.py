@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from stacks.packaging.notebooks import notebook_project
-from stacks.targets import aws_target
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import Assembly, grants, text
 

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
+from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from edgetrain.measures import COLD_START, KINDS
-from stacks.constructs.least_privilege_function import folder_of
-from stacks.packaging.layers import PROJECT
-from stacks.targets import aws_target
+from edgetrain.support.telemetry import COLD_START, KINDS
+from stacks.project import PROJECT
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import EDGE, FEDERATED, OBSERVABILITY, Assembly, text
 from tests.infrastructure.test_functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.deployment.naming import PREFIX_VARIABLE
+from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from edgetrain.naming import PREFIX_VARIABLE
 from stacks.application import make_app, prefix_of_stacks
 from stacks.checks import check_assembly
-from stacks.targets import aws_target
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import STACKS, Assembly
 

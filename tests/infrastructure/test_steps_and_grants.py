@@ -20,6 +20,7 @@ from moto import mock_aws
 
 from edgetrain import keys
 from edgetrain.api.contributions import Rounds
+from edgetrain.cdk.rounds import CLIENT_ROLES, STATES
 from edgetrain.contracts import DataIndex, FailRunRequest, PublishModelRequest, SpentPrivacy, WriteReportRequest
 from edgetrain.errors import ModelNotFound
 from edgetrain.rounds.fail_run import fail_run
@@ -32,7 +33,6 @@ from edgetrain.stores.ledger import DynamoLedger
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.s3 import S3ObjectStore, S3Writer
 from edgetrain.stores.tickets import DynamoTickets
-from stacks.federated import CLIENT_ROLES, STATES
 from tests.infrastructure.reading import FEDERATED, Assembly, grants
 from tests.unit.fakes.contributions import Contributors, MemoryTasks, create_ledger, one_at_a_time, update_of
 from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 
+from edgetrain.deployment.packaging.layers import build_layers
+from edgetrain.deployment.targets import make_target
 from edgetrain.errors import UsageError
-from stacks.packaging.layers import PROJECT, build_layers
-from stacks.targets import make_target
+from stacks.project import PROJECT
 from tests.infrastructure.reading import STACKS, Assembly
 from tests.infrastructure.test_snapshots import snapshot
 from tests.slow import slow_except
@@ -46,7 +47,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 def test_synth_is_offline_and_gives_the_same_bytes_twice(
     target: str, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
-    archives = build_layers(make_target(target))  # this run may download; the next ones use the cache
+    archives = build_layers(make_target(target), PROJECT)  # this run may download; the next ones use the cache
     folders = [tmp_path / "one", tmp_path / "two"]
     apps = [start_app(folders[0], target=target), start_app(folders[1], target=target, validates=False)]
     for process in apps:  # concurrent runs share the cache
@@ -83,7 +84,7 @@ def test_a_wrong_word_is_refused_before_anything_is_built(
 
     built = []
     monkeypatch.setattr(application, "make_app", partial(application.make_app, context=context))
-    monkeypatch.setattr(application, "build_layers", built.append)
+    monkeypatch.setattr(application, "build_layers", lambda *given: built.append(given))
     monkeypatch.setattr(application, "build_serving", built.append)
     with pytest.raises(UsageError) as refused:
         application.synthesise()

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from stacks.targets import host_target
+from edgetrain.deployment.targets import host_target
 from tests.infrastructure.reading import EDGE, FEDERATED, IDENTITY, INFERENCE, OBSERVABILITY, STORAGE, Assembly
 
 #: Stacks with functions.

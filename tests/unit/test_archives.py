@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from edgetrain.archives import unpack
+from edgetrain.support.archives import unpack
 
 
 def packed(*members: tuple[str, bytes, bytes]) -> bytes:

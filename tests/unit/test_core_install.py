@@ -13,7 +13,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 
 ROOT = Path(__file__).parents[2]
 #: The requirements in the checkout, independently of the installed version.

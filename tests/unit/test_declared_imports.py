@@ -13,13 +13,14 @@ from packaging.utils import canonicalize_name
 ROOT = Path(__file__).parents[2]
 #: Package or module -> extras that it may use (pyproject.toml). All others may use the core installation only.
 EXTRAS = {
+    "edgetrain.cdk": {"deploy"},
     "edgetrain.cli": {"plots", "see"},
-    "edgetrain.client.detr_weights": {"tasks"},
+    "edgetrain.sdk.detr_weights": {"tasks"},
     "edgetrain.datasets": {"tasks"},
     "edgetrain.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},
-    "edgetrain.functions": {"local"},
-    "edgetrain.reading": {"tasks"},
+    "edgetrain.lambda_entry": {"local"},
+    "edgetrain.text": {"tasks"},
     "edgetrain.tasks": {"tasks"},
     "lambdas": {"local"},
     "localcloud": {"local"},
@@ -72,10 +73,10 @@ def undeclared(graph: grimp.ImportGraph) -> set[tuple[str, str]]:
 def test_imports_are_declared() -> None:
     graph = grimp.build_graph(*OURS, include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None)
     assert undeclared(graph) == set()
-    graph.add_import(importer="edgetrain.edge.api", imported="moto")
+    graph.add_import(importer="edgetrain.device.api", imported="moto")
     graph.add_module("nobody_installed_it", is_squashed=True)
     graph.add_import(importer="edgetrain.cli.app", imported="nobody_installed_it")
-    assert undeclared(graph) == {("edgetrain.edge", "moto"), ("edgetrain.cli", "nobody_installed_it")}
+    assert undeclared(graph) == {("edgetrain.device", "moto"), ("edgetrain.cli", "nobody_installed_it")}
 
 
 def cdk_modules(path: Path) -> set[str]:
@@ -94,7 +95,12 @@ def test_mypy_reads_the_cdk_modules_that_are_imported() -> None:
     """mypy skips the CDK's other modules, and would accept any use of them."""
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["mypy"]
     (read,) = [override["module"] for override in settings["overrides"] if "aws_cdk" in override["module"]]
-    checked = [ROOT / "app.py", *(ROOT / "stacks").rglob("*.py"), *(ROOT / "localcloud" / "examples").glob("*/*.py")]
+    checked = [
+        ROOT / "app.py",
+        *(ROOT / "stacks").rglob("*.py"),
+        *(ROOT / "edgetrain" / "cdk").glob("*.py"),
+        *(ROOT / "localcloud" / "examples").glob("*/*.py"),
+    ]
     imported = {module for path in checked for module in cdk_modules(path)}
     assert "aws_cdk.aws_s3" in imported
     assert imported - set(read) == set(), "add them to pyproject.toml"

@@ -12,9 +12,9 @@ from typing import Any, NamedTuple
 import pytest
 import typer
 
-from docs import commands as commands_page
 from edgetrain.cli.app import app
 from tests.unit.test_tree import ROOT, tracked_files
+from tools import commands as commands_page
 
 PAGES = [path for path in tracked_files() if path.suffix == ".md"]
 NOTEBOOKS = [path for path in tracked_files() if path.suffix == ".ipynb"]
@@ -175,7 +175,7 @@ def test_every_command_and_option_has_help() -> None:
 
 
 def test_the_page_of_commands_is_current() -> None:
-    assert commands_page.PAGE.read_text() == commands_page.page(), "write it again: python -m docs.commands"
+    assert commands_page.PAGE.read_text() == commands_page.page(), "write it again: python -m tools.commands"
 
 
 # --- links

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from edgetrain import __version__
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 
 
 @pytest.mark.parametrize(

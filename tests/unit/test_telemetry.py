@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from edgetrain import measures
-from edgetrain.functions.lambda_runtime import Handler, Telemetry, stem_of
-from edgetrain.measures import KINDS, Measures
+from edgetrain.lambda_entry.lambda_runtime import Handler, Telemetry, stem_of
+from edgetrain.support import telemetry
+from edgetrain.support.telemetry import KINDS, Measures
 from tests.unit.rounds.test_state_entry import STATES, Context
 
 NAMESPACE = "SomeStack"
@@ -182,7 +182,7 @@ def test_measures_are_named_after_the_states_that_make_them() -> None:
     stems = {stem_of(folder) for folder in [*STATES, "add_device_report", "detect_objects"]}
     for name in KINDS:
         assert any(name.startswith(stem) for stem in stems), name
-    assert not [name for name in KINDS if name.endswith(measures.COLD_START)]
+    assert not [name for name in KINDS if name.endswith(telemetry.COLD_START)]
 
 
 def test_the_page_describes_every_metric() -> None:

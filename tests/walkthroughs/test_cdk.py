@@ -14,14 +14,14 @@ import pytest
 
 from edgetrain.cli.doctor.account import Wanted, of_the_account
 from edgetrain.cli.doctor.findings import Finding
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import connect
-from edgetrain.client.logs import LogReader, choose, log_groups
-from edgetrain.client.outputs import STACKS, Outputs
-from edgetrain.client.programs import upload_program
-from edgetrain.local import deployment, process
-from edgetrain.local.process import RunningCloud
-from edgetrain.tasks.building import load_or_build
+from edgetrain.deployment import embedded, process
+from edgetrain.deployment.process import RunningCloud
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import connect
+from edgetrain.sdk.logs import LogReader, choose, log_groups
+from edgetrain.sdk.outputs import STACKS, Outputs
+from edgetrain.sdk.programs import upload_program
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from localcloud.ecr import REPOSITORY, REPOSITORY_URI
 from localcloud.place import ACCOUNT, REGION
@@ -90,7 +90,7 @@ class Deployer:
 
     def cdk(self, *words: str) -> str:
         """Run `cdk WORD...`, and return its output. It must succeed."""
-        command = [sys.executable, "-m", "stacks.node", "-C", str(self.folder), str(CDK), *words]
+        command = [sys.executable, "-m", "edgetrain.deployment.node", "-C", str(self.folder), str(CDK), *words]
         ended = subprocess.run(
             command, cwd=PROJECT, env=self.environment, capture_output=True, text=True, check=False, timeout=300
         )
@@ -125,12 +125,12 @@ class Deployer:
 @pytest.mark.skipif(not CDK.exists(), reason="the CDK's command line is not installed (make install)")
 def test_bootstrap_deploy_change_destroy_and_deploy_again(tmp_path: Path) -> None:
     """No Docker is needed: ECR reports that the endpoint's image exists, so the command line does not build it."""
-    assembly = deployment.assembly(PROJECT / "build" / "assembly", print)
+    assembly = embedded.assembly(PROJECT / "build" / "assembly", print)
     running = process.start(tmp_path / "cloud", port=0)
     deployer = Deployer(running, tmp_path / "checkout")
     try:
         deployer.check_out()
-        deployment.deploy(running.endpoint, assembly, print)
+        embedded.deploy(running.endpoint, assembly, print)
         _bootstrapped(deployer, assembly)
         _deployed_over(deployer, assembly)
         _changed(deployer)

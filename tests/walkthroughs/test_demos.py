@@ -8,8 +8,8 @@ from pathlib import Path
 import psutil
 from PIL import Image
 
-from edgetrain.cli.photographs import PHOTOGRAPHS
-from edgetrain.local import process
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS
+from edgetrain.deployment import process
 from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, family, left_over, wait_for
 
 PAGES = ("page-camera", "page-this-device", "page-phone")

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from edgetrain.local import process
+from edgetrain.deployment import process
 from tests.walkthroughs.page_reader import Reader
 
 

@@ -7,14 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.client.connection import Connection
-from edgetrain.client.federation import Federation, connect
-from edgetrain.client.models import find_model
-from edgetrain.client.outputs import read_outputs
-from edgetrain.client.runs import list_runs, read_run
-from edgetrain.local import deployment, process
-from stacks.packaging.layers import build_layers
-from stacks.targets import make_target
+from edgetrain.deployment import embedded, process
+from edgetrain.deployment.packaging.layers import build_layers
+from edgetrain.deployment.targets import make_target
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.federation import Federation, connect
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.outputs import read_outputs
+from edgetrain.sdk.runs import list_runs, read_run
+from stacks.project import PROJECT
 from tests.infrastructure.test_synth import start_app
 from tests.walkthroughs.notebook_reader import outputs, pictures, read, run
 
@@ -32,12 +33,12 @@ class Account:
 @pytest.fixture(scope="module")
 def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
     folder = tmp_path_factory.mktemp("account")
-    build_layers(make_target("host"))  # this may use the network, and the synthesis must not
+    build_layers(make_target("host"), PROJECT)  # this may use the network, and the synthesis must not
     synth = start_app(folder / "assembly", target="host", notebook_instance_type="ml.t3.medium")
     running = process.start(folder / "cloud", port=0)
     try:
         assert synth.communicate() == ("", "")
-        deployment.deploy(running.endpoint, folder / "assembly", print, only=STACKS)
+        embedded.deploy(running.endpoint, folder / "assembly", print, only=STACKS)
         connection = Connection.embedded(running.endpoint)
         yield Account(connect(connection), on_the_instance(connection))
     finally:

@@ -3,21 +3,22 @@
 from pathlib import Path
 
 from edgetrain import keys
-from edgetrain.local import deployment, process
-from stacks.packaging.layers import build_layers
-from stacks.targets import make_target
+from edgetrain.deployment import embedded, process
+from edgetrain.deployment.packaging.layers import build_layers
+from edgetrain.deployment.targets import make_target
+from stacks.project import PROJECT
 from tests.infrastructure.test_synth import start_app
 from tests.integration.grants.roles import Roles
 from tests.walkthroughs.test_cdk import Deployer
 
 
 def test_a_run_has_the_required_access_to_the_key_and_fails_without_it(tmp_path: Path) -> None:
-    build_layers(make_target("host"))  # this may use the network, and the synthesis must not
+    build_layers(make_target("host"), PROJECT)  # this may use the network, and the synthesis must not
     synth = start_app(tmp_path / "assembly", target="host", encryption="kms")
     running = process.start(tmp_path / "cloud", port=0)
     try:
         assert synth.communicate() == ("", "")
-        deployment.deploy(running.endpoint, tmp_path / "assembly", print, only=["EdgetrainFederated"])
+        embedded.deploy(running.endpoint, tmp_path / "assembly", print, only=["EdgetrainFederated"])
         player = Deployer(running, tmp_path).player()
         given = {"rounds": 1, "clients_per_round": 3}
         assert player.play(run_id="encrypted", **given).status == "SUCCEEDED"

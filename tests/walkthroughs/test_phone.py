@@ -2,7 +2,7 @@
 
 import re
 
-from edgetrain.local import process
+from edgetrain.deployment import process
 from tests.walkthroughs.page_reader import Reader
 
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from docs.coins import write_set
-from edgetrain.local import process
+from edgetrain.deployment import process
 from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
+from tools.coins import write_set
 
 UP = {"edgetrain up ": "edgetrain up --port 0 --no-web "}
 LESS = {

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from edgetrain.local import process
+from edgetrain.deployment import process
 from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 HOME = "/var/lib/edgetrain"

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from edgetrain.local import process
+from edgetrain.deployment import process
 from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 #: Reduced parameters: test_demo_central.py checks the quality of a detector.

@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.application.files import application_files
-from edgetrain.client.run_documents import RunDocument
-from stacks.uv import uv_command
+from edgetrain.deployment.files import application_files
+from edgetrain.deployment.uv import uv_command
+from edgetrain.sdk.run_documents import RunDocument
 
 PROJECT = Path(__file__).parents[2]
-PACKED = "edgetrain/application/packed/"
+PACKED = "edgetrain/deployment/packed/"
 #: Prints where Python finds each package of this checkout.
 WHERE = """
 from importlib.util import find_spec
@@ -78,7 +78,7 @@ def installation(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Insta
     site = Path(user.run("python", "-c", "import sysconfig; print(sysconfig.get_path('purelib'))").strip())
     (site / "packages-of-the-tests.pth").write_text(sysconfig.get_path("purelib") + "\n")
     application = Path(
-        user.run("python", "-c", "from edgetrain.application import places; print(places.application_dir())").strip()
+        user.run("python", "-c", "from edgetrain.deployment import places; print(places.application_dir())").strip()
     )
     assert application.is_relative_to(user.folder / "home")
     share(application)
@@ -115,6 +115,8 @@ def test_the_cdk_synthesises_a_customised_application(installation: Installation
     share(mine)
     handler = mine / "lambdas" / "start_run" / "handler.py"
     handler.write_text(handler.read_text() + "\n# changed\n")
-    installation.run("python", "-m", "stacks.node", "npx", "cdk", "synth", "--quiet", "-c", "target=host", folder=mine)
+    installation.run(
+        "python", "-m", "edgetrain.deployment.node", "npx", "cdk", "synth", "--quiet", "-c", "target=host", folder=mine
+    )
     deployed = {path.read_text() for path in (mine / "cdk.out").glob("asset.*/handler.py")}
     assert handler.read_text() in deployed

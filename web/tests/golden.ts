@@ -1,4 +1,4 @@
-/** Reads the golden vectors that `python -m edgetrain.tasks.golden` writes. */
+/** Reads the golden vectors that `python -m tools.golden` writes. */
 
 import { readFileSync } from "node:fs";
 import { expect } from "vitest";

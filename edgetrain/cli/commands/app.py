@@ -8,8 +8,8 @@ from typing import Annotated
 
 import typer
 
-from edgetrain.application.copies import write_application
 from edgetrain.cli import console
+from edgetrain.deployment.copies import write_application
 
 NEXT = """\
 Try next, in {folder}:
@@ -28,6 +28,6 @@ def app(
     unmodified copy to the installed version.
     """
     write_application(folder)
-    node = "" if shutil.which("npm") else f"{shlex.quote(sys.executable)} -m stacks.node "
+    node = "" if shutil.which("npm") else f"{shlex.quote(sys.executable)} -m edgetrain.deployment.node "
     console.result(str(folder))
     console.note(NEXT.format(folder=folder, node=node))

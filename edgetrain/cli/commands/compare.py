@@ -13,8 +13,8 @@ from edgetrain.cli.own_tasks import see_changes
 from edgetrain.errors import Interrupted, UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.comparison_documents import ComparisonDocument
-    from edgetrain.client.federation import Federation
+    from edgetrain.sdk.comparison_documents import ComparisonDocument
+    from edgetrain.sdk.federation import Federation
 
 TABLE, DOCUMENT = "comparison.md", "comparison.json"
 FEDERATED, CENTRAL = "Federated training", "Central training"
@@ -90,8 +90,8 @@ def compare(
     Starts a federated run on the imported data, or uses a finished one. Then trains the same model from the same initial weights on all
     clients' examples in one place, once with the clients' batch size and once with a larger one.
     """
-    from edgetrain.client.comparing import Settings
-    from edgetrain.client.comparing import compare as compare_run
+    from edgetrain.sdk.comparing import Settings
+    from edgetrain.sdk.comparing import compare as compare_run
     from edgetrain.tasks.registry import get_task
 
     settings = Settings(large_batch, warm_up_epochs, instance, central_epochs)
@@ -141,8 +141,8 @@ def checked(deployed: "Federation", task: str, run_id: str, run_input: dict[str,
         RunNotFound: the run does not exist.
         UsageError: it trained another task, or there are options for a new run as well.
     """
-    from edgetrain.client.runs import state_of
     from edgetrain.reporting.reproduce import OPTIONS
+    from edgetrain.sdk.runs import state_of
 
     conflicting = [OPTIONS[name] for name, value in run_input.items() if value is not None]
     if conflicting:

@@ -14,7 +14,7 @@ from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
 
 if TYPE_CHECKING:
-    from edgetrain.client.documents import ImportDocument
+    from edgetrain.sdk.documents import ImportDocument
 
 group = new_group("Import a task's data.")
 
@@ -47,7 +47,7 @@ def import_(
     it to NAME.py.
     """
     from edgetrain.cli.proposals import task_for
-    from edgetrain.client.importing import import_task
+    from edgetrain.sdk.importing import import_task
 
     with task_for(task, options) as chosen:
         data = options.data(chosen, seed)
@@ -70,7 +70,7 @@ def _listed(counts: Mapping[str, int]) -> str:
 
 
 def _show(document: "ImportDocument", task: str, *, is_text: bool) -> None:
-    from edgetrain.reading.headers import listed
+    from edgetrain.datasets.tables.headers import listed
 
     sizes = document.examples_per_client.values()
     console.result(

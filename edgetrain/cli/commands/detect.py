@@ -74,8 +74,8 @@ def detect(
     as_json: Json = False,
 ) -> None:
     """Detect objects in an image with the deployed API; print them, and draw them with --out."""
-    from edgetrain.client.detecting import DetectionApi, http_send
     from edgetrain.detection.pictures import read_picture
+    from edgetrain.sdk.detecting import DetectionApi, http_send
 
     if out is not None:
         checked_ending(out)
@@ -84,7 +84,7 @@ def detect(
     api = DetectionApi(api_url or _deployed(cloud, data_dir), _token(token, user, cloud, data_dir), http_send())
     found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
     if out is not None:
-        from edgetrain.cli.drawing import draw
+        from edgetrain.detection.drawing import draw
 
         write_picture(draw(read.rgb, found.detections), out)
         found = found.model_copy(update={"out": str(out.absolute())})
@@ -140,7 +140,7 @@ def write_picture(image: "Image.Image", out: Path) -> None:
 
 def _deployed(cloud: CloudName, data_dir: Path | None) -> str:
     """Return the URL of the deployed API."""
-    from edgetrain.client.outputs import read_outputs, require
+    from edgetrain.sdk.outputs import read_outputs, require
 
     flat = read_outputs(connection(cloud, data_dir).client("cloudformation"))
     require(flat, ("ApiUrl",), "the API is")
@@ -149,7 +149,7 @@ def _deployed(cloud: CloudName, data_dir: Path | None) -> str:
 
 def _token(token: str | None, user: str | None, cloud: CloudName, data_dir: Path | None) -> str:
     if user is not None:
-        from edgetrain.client.tokens import fetch_token
+        from edgetrain.sdk.tokens import fetch_token
 
         return fetch_token(connection(cloud, data_dir), user)
     if token is None or not token.strip():

@@ -12,11 +12,11 @@ from edgetrain import limits
 from edgetrain.cli import console, scores
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
-from edgetrain.edge.conditions import Condition
+from edgetrain.device.conditions import Condition
 
 if TYPE_CHECKING:
-    from edgetrain.edge.device import Seen
-    from edgetrain.edge.training import Contribution
+    from edgetrain.device.device import Seen
+    from edgetrain.device.training import Contribution
 
 group = new_group(
     "Use this machine as a device: enrol it, detect objects with the newest model, or train in a federation."
@@ -50,9 +50,9 @@ def enrol(
     folder: Folder = None,
 ) -> None:
     """Enrol this machine: create its key and register it with a deployment."""
-    from edgetrain.edge.disk import Disk
-    from edgetrain.edge.enrolling import join
-    from edgetrain.edge.http import UrllibHttp
+    from edgetrain.device.disk import Disk
+    from edgetrain.device.enrolling import join
+    from edgetrain.device.http import UrllibHttp
 
     identity = join(_folder(folder), api, code, UrllibHttp(), Disk())
     console.result(
@@ -89,10 +89,10 @@ def run(
     folder: Folder = None,
 ) -> None:
     """Detect objects with the newest model version, and print a line of JSON for each image. Continues to work offline."""
-    from edgetrain.edge.cameras import camera_of
-    from edgetrain.edge.http import UrllibHttp
-    from edgetrain.edge.running import Pauses, Runner
-    from edgetrain.edge.starting import open_device
+    from edgetrain.device.cameras import camera_of
+    from edgetrain.device.http import UrllibHttp
+    from edgetrain.device.running import Pauses, Runner
+    from edgetrain.device.starting import open_device
 
     http = UrllibHttp()
     source = None if camera is None else camera_of(camera, http)
@@ -147,8 +147,8 @@ def train(
     folder: Folder = None,
 ) -> None:
     """Take part in a federation: train its model on your own examples, and send only the model update."""
-    from edgetrain.edge.http import UrllibHttp
-    from edgetrain.edge.starting import open_participant
+    from edgetrain.device.http import UrllibHttp
+    from edgetrain.device.starting import open_participant
 
     with (
         signals_interrupt(),

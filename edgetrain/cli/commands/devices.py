@@ -29,9 +29,9 @@ def enrol(
     as_json: Json = False,
 ) -> None:
     """Print an enrolment code for one device. It can be used once and expires after an hour."""
-    from edgetrain.client import devices
-    from edgetrain.client.outputs import read_outputs
-    from edgetrain.client.publisher import connect_publisher
+    from edgetrain.sdk import devices
+    from edgetrain.sdk.outputs import read_outputs
+    from edgetrain.sdk.publisher import connect_publisher
 
     connected = connection(cloud, data_dir)
     publisher, fleet = connect_publisher(connected)
@@ -47,8 +47,8 @@ def enrol(
 @group.command("list")
 def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """List the devices with their model versions and last reported health."""
-    from edgetrain.client import devices
-    from edgetrain.client.publisher import connect_publisher
+    from edgetrain.sdk import devices
+    from edgetrain.sdk.publisher import connect_publisher
 
     listed = devices.list_devices(connect_publisher(connection(cloud, data_dir))[1])
     if as_json:
@@ -82,8 +82,8 @@ def revoke(
     as_json: Json = False,
 ) -> None:
     """Revoke a device: the API rejects it within a minute. The device keeps its downloaded models."""
-    from edgetrain.client import devices
-    from edgetrain.client.publisher import connect_publisher
+    from edgetrain.sdk import devices
+    from edgetrain.sdk.publisher import connect_publisher
 
     done = devices.revoke(connect_publisher(connection(cloud, data_dir))[1], device, datetime.now(UTC))
     if as_json:
@@ -101,7 +101,7 @@ def clients(
     as_json: Json = False,
 ) -> None:
     """List the devices and browsers that take part in federations, with counts of their accepted and rejected updates."""
-    from edgetrain.client import participants
+    from edgetrain.sdk import participants
 
     listed = participants.list_clients(*_registry(cloud, data_dir, task))
     if as_json:
@@ -140,7 +140,7 @@ def restore(
     as_json: Json = False,
 ) -> None:
     """Lift the suspension of a client whose updates were refused too often."""
-    from edgetrain.client import participants
+    from edgetrain.sdk import participants
 
     done = participants.restore(*_registry(cloud, data_dir, task), client)
     if as_json:
@@ -153,7 +153,7 @@ def _registry(
     cloud: CloudName, data_dir: Path | None, task: str | None
 ) -> tuple["TicketStore", "DeviceStore", list[str]]:
     """Return the stores of participants and devices, and the selected tasks."""
-    from edgetrain.client.publisher import connect_publisher
+    from edgetrain.sdk.publisher import connect_publisher
     from edgetrain.stores.trained_tasks import trained_tasks
 
     deployed = federation(cloud, data_dir, task)

@@ -79,7 +79,7 @@ def _look(target: Target, wanted: dict[str, Any], port: int, data_dir: Path | No
         yield from machine.of_the_embedded_cloud(data_dir_of(data_dir), port)
         return
     from edgetrain.cli.doctor.account import Wanted, of_the_account
-    from edgetrain.client.connection import Connection
+    from edgetrain.sdk.connection import Connection
 
     yield machine.docker()
     region = os.environ.get("AWS_REGION") or None  # the CDK reads AWS_REGION, boto3 does not
@@ -96,7 +96,7 @@ def _show(finding: "Finding") -> None:
 
 
 def _emit(target: Target, findings: "list[Finding]") -> None:
-    from edgetrain.client.documents import DoctorDocument, DoctorFinding
+    from edgetrain.sdk.documents import DoctorDocument, DoctorFinding
 
     rows = tuple(
         DoctorFinding(level=finding.level, what=finding.what, found=finding.found, do=finding.do)

@@ -7,8 +7,8 @@ from edgetrain.cli.options import DataDir, Json
 
 def down(*, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Stop the embedded cloud."""
-    from edgetrain.client.documents import StatusDocument
-    from edgetrain.local import process
+    from edgetrain.deployment import process
+    from edgetrain.sdk.documents import StatusDocument
 
     folder = data_dir_of(data_dir)
     stopped = process.stop(folder)

@@ -15,7 +15,7 @@ def env(*, data_dir: DataDir = None, as_json: Json = False) -> None:
 
     After `eval "$(edgetrain env)"`, AWS clients such as boto3, `aws` and `cdk` use it.
     """
-    from edgetrain.client.connection import Connection
+    from edgetrain.sdk.connection import Connection
 
     variables = {**Connection.embedded(running_endpoint(data_dir_of(data_dir))).environment(), **TARGET}
     if as_json:

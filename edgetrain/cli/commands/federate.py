@@ -88,7 +88,7 @@ def federate(
 
     Ctrl-C stops following; the run continues. To train a task of your own with the latest changes, give its file as --task.
     """
-    from edgetrain.client.strategies import bring_strategy, find_own_strategy
+    from edgetrain.sdk.strategies import bring_strategy, find_own_strategy
     from edgetrain.tasks.registry import name_of
 
     own = find_own_strategy(strategy)
@@ -125,8 +125,8 @@ def federate(
         },
         defaults={} if devices is None else {"cohort.lambda": CLIENTS},
     )
-    from edgetrain.client.run_documents import StartedDocument
-    from edgetrain.client.runs import count_clients
+    from edgetrain.sdk.run_documents import StartedDocument
+    from edgetrain.sdk.runs import count_clients
     from edgetrain.stores.starting import start_or_resume
 
     deployed = federation(cloud, data_dir, task or run_input["task"])

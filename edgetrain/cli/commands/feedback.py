@@ -17,8 +17,8 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.feedback_documents import FeedbackDocument
     from edgetrain.contracts import Decision, Feedback, FeedbackStatus
+    from edgetrain.sdk.feedback_documents import FeedbackDocument
     from edgetrain.stores.feedback import FeedbackStore
 
 group = new_group("Review corrected images: accepted ones are used for the next training.")
@@ -53,7 +53,7 @@ def list_(
     as_json: Json = False,
 ) -> None:
     """List feedback, oldest first."""
-    from edgetrain.client.feedback_documents import FeedbackDocument, FeedbackListDocument
+    from edgetrain.sdk.feedback_documents import FeedbackDocument, FeedbackListDocument
 
     chosen: FeedbackStatus | None = None if status is Wanted.ALL else status.name  # type: ignore[assignment]
     rows = sorted(_store(task, cloud, data_dir).rows(task, chosen), key=lambda row: (row.created_at, row.id))
@@ -81,9 +81,9 @@ def show(
     as_json: Json = False,
 ) -> None:
     """Show one corrected image: print its boxes, and write the image with the boxes to a file."""
-    from edgetrain.cli.drawing import draw
-    from edgetrain.client.feedback_documents import FeedbackDocument, FeedbackShownDocument
+    from edgetrain.detection.drawing import draw
     from edgetrain.detection.pictures import read_picture
+    from edgetrain.sdk.feedback_documents import FeedbackDocument, FeedbackShownDocument
 
     file = checked_ending(out or Path("feedback", f"{feedback_id}.jpg"))
     store = _store(task, cloud, data_dir)
@@ -145,7 +145,7 @@ def _decided(
     store: "FeedbackStore", task: str, ids: Sequence[str], status: "Decision", boxes: Path | None
 ) -> "Iterator[Feedback]":
     """Record the decision for each id, and yield the rows."""
-    from edgetrain.client.feedback import read_boxes
+    from edgetrain.sdk.feedback import read_boxes
 
     for feedback_id in dict.fromkeys(ids):
         objects = None if boxes is None else read_boxes(boxes, store.get(task, feedback_id).labels)
@@ -155,7 +155,7 @@ def _decided(
 
 def _report(decided: "Iterator[Feedback]", as_json: bool) -> None:
     """Print a line for each decision as soon as it is stored. An error ends the command; earlier decisions remain."""
-    from edgetrain.client.feedback_documents import FeedbackDocument, FeedbackListDocument
+    from edgetrain.sdk.feedback_documents import FeedbackDocument, FeedbackListDocument
 
     if as_json:
         console.emit(FeedbackListDocument(feedback=tuple(map(FeedbackDocument.of, decided))))
@@ -175,7 +175,7 @@ def _labels_of(feedback: "FeedbackDocument") -> str:
 
 
 def _store(task: str, cloud: CloudName, data_dir: Path | None) -> "FeedbackStore":
-    from edgetrain.client.feedback import connect_feedback
+    from edgetrain.sdk.feedback import connect_feedback
 
     check_task(task, cloud, data_dir)
     return connect_feedback(connection(cloud, data_dir))

@@ -28,8 +28,8 @@ def hold_out(
 
     Clients do not train on these examples. `edgetrain federate --evaluation-clients` evaluates each round's model on them.
     """
-    from edgetrain.client import hold_out as dividing
-    from edgetrain.client.documents import HoldOutDocument
+    from edgetrain.sdk import client_tests as dividing
+    from edgetrain.sdk.documents import HoldOutDocument
     from edgetrain.tasks.registry import name_of
 
     deployed = federation(cloud, data_dir, task)

@@ -12,8 +12,8 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import NotDeployed
 
 if TYPE_CHECKING:
-    from edgetrain.client.federation import Federation
-    from edgetrain.client.model_documents import PretrainedDocument
+    from edgetrain.sdk.federation import Federation
+    from edgetrain.sdk.model_documents import PretrainedDocument
 
 
 class Model(StrEnum):
@@ -46,7 +46,7 @@ def import_pretrained(
     as_json: Json = False,
 ) -> None:
     """Register a pretrained detector as a version of task `objects`."""
-    from edgetrain.client import pretrained
+    from edgetrain.sdk import pretrained
 
     deployed = federation(cloud, data_dir)
     document = (
@@ -69,7 +69,7 @@ def import_pretrained(
 
 
 def _detr_files() -> dict[str, bytes]:
-    from edgetrain.client.converted_detr import detr_files
+    from edgetrain.sdk.converted_detr import detr_files
 
     files = detr_files(console.note)
     console.note(f"uploading {sum(map(len, files.values())) / 1e6:.0f} MB")
@@ -78,8 +78,8 @@ def _detr_files() -> dict[str, bytes]:
 
 def _promote(deployed: "Federation", document: "PretrainedDocument", cloud: CloudName, data_dir: Path | None) -> str:
     """Deploy the version, and return the name of its endpoint."""
-    from edgetrain.client import serving
-    from edgetrain.client.models import find_model
+    from edgetrain.sdk import serving
+    from edgetrain.sdk.models import find_model
     from edgetrain.stores.promotions import Promotions
 
     task = document.task

@@ -11,7 +11,7 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.documents import LogLine
+    from edgetrain.sdk.documents import LogLine
 
 DEFAULT_MINUTES = 60
 
@@ -31,8 +31,8 @@ def logs(
     as_json: Json = False,
 ) -> None:
     """Show the logs of the Lambda functions."""
-    from edgetrain.client.documents import LogsDocument
-    from edgetrain.client.logs import LogReader, choose, follow_logs, log_groups
+    from edgetrain.sdk.documents import LogsDocument
+    from edgetrain.sdk.logs import LogReader, choose, follow_logs, log_groups
 
     if follow and as_json:
         raise UsageError("--follow and --json cannot be combined: --json prints one complete document")

@@ -15,7 +15,7 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument,
 from edgetrain.errors import DataInvalid, TaskNotFound
 
 if TYPE_CHECKING:
-    from edgetrain.client.model_documents import VerifiedFile
+    from edgetrain.sdk.model_documents import VerifiedFile
 
 
 class Format(StrEnum):
@@ -38,8 +38,8 @@ def list_(
     as_json: Json = False,
 ) -> None:
     """List published versions by task, newest first."""
-    from edgetrain.client.model_documents import ModelsDocument, ModelVersion
-    from edgetrain.client.models import list_models
+    from edgetrain.sdk.model_documents import ModelsDocument, ModelVersion
+    from edgetrain.sdk.models import list_models
 
     versions = tuple(ModelVersion.of(manifest) for manifest in list_models(federation(cloud, data_dir, task), task))
     if as_json:
@@ -74,8 +74,8 @@ def show(
     as_json: Json = False,
 ) -> None:
     """Show a version: its metrics, its origin and its files."""
-    from edgetrain.client.model_documents import ModelVersion
-    from edgetrain.client.models import find_model
+    from edgetrain.sdk.model_documents import ModelVersion
+    from edgetrain.sdk.models import find_model
 
     document = ModelVersion.of(find_model(federation(cloud, data_dir, task), task, version))
     if as_json:
@@ -111,8 +111,8 @@ def download(
     as_json: Json = False,
 ) -> None:
     """Download a version, and check every file against the manifest."""
-    from edgetrain.client.model_documents import DownloadDocument
-    from edgetrain.client.models import download_model, find_model
+    from edgetrain.sdk.model_documents import DownloadDocument
+    from edgetrain.sdk.models import download_model, find_model
     from edgetrain.tasks.registry import name_of
 
     deployed = federation(cloud, data_dir, task)
@@ -140,8 +140,8 @@ def verify(
     as_json: Json = False,
 ) -> None:
     """Check the stored files of a version against its manifest. Exits with code 1 if a file differs."""
-    from edgetrain.client.model_documents import VerifyDocument
-    from edgetrain.client.models import find_model, verify_model
+    from edgetrain.sdk.model_documents import VerifyDocument
+    from edgetrain.sdk.models import find_model, verify_model
 
     deployed = federation(cloud, data_dir, task)
     manifest = find_model(deployed, task, version)

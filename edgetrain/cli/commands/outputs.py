@@ -7,7 +7,7 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 
 def outputs(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Print the stack outputs: names and URLs of the buckets, the table, the state machine and the API."""
-    from edgetrain.client.outputs import Outputs, read_outputs
+    from edgetrain.sdk.outputs import Outputs, read_outputs
 
     flat = read_outputs(connection(cloud, data_dir).client("cloudformation"))
     Outputs.of(flat)

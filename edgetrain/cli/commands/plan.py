@@ -22,7 +22,7 @@ from edgetrain.cli.scores import words_of
 from edgetrain.cli.typed_input import compose
 
 if TYPE_CHECKING:
-    from edgetrain.client.run_documents import PlanDocument
+    from edgetrain.sdk.run_documents import PlanDocument
 
 
 def plan(
@@ -42,7 +42,7 @@ def plan(
     as_json: Json = False,
 ) -> None:
     """Estimate the time, the data transfer and the AWS cost of a run without starting it."""
-    from edgetrain.client import planning
+    from edgetrain.sdk import planning
     from edgetrain.tasks.registry import name_of
 
     run_input = compose(

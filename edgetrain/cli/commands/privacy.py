@@ -14,7 +14,7 @@ from edgetrain.cli.scores import words_of
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.privacy_documents import PrivacyDocument
+    from edgetrain.sdk.privacy_documents import PrivacyDocument
 
 group = new_group("Plan, show and limit the privacy loss of private runs (docs/privacy.md).")
 
@@ -37,8 +37,8 @@ def plan(
 ) -> None:
     """Calculate the noise for an epsilon, or the epsilon for a noise multiplier. Needs no cloud."""
     from edgetrain.cli.typed_input import compose
-    from edgetrain.client.privacy import plan_privacy
     from edgetrain.federated.input_checks import parse_input
+    from edgetrain.sdk.privacy import plan_privacy
 
     run_input = {
         "task": "planned",
@@ -61,7 +61,7 @@ def show(
     task: TaskArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False
 ) -> None:
     """Show the privacy loss of a task's data in all private runs, and its budget."""
-    from edgetrain.client.privacy import read_privacy
+    from edgetrain.sdk.privacy import read_privacy
 
     _show(read_privacy(federation(cloud, data_dir, task), task), as_json=as_json)
 
@@ -81,7 +81,7 @@ def budget(
     as_json: Json = False,
 ) -> None:
     """Set a privacy budget for a task's data. From then on, only private runs can use the data, until the budget is spent."""
-    from edgetrain.client.privacy import set_budget
+    from edgetrain.sdk.privacy import set_budget
 
     if lift is (epsilon is not None):
         raise UsageError("expected --epsilon with a number, or --lift")

@@ -25,10 +25,10 @@ def promote(
 
     Choose an earlier version to roll back. A detector that does not beat a constant box is refused.
     """
-    from edgetrain.client import serving
-    from edgetrain.client.model_documents import PromoteDocument
-    from edgetrain.client.models import find_model
     from edgetrain.detection.baselines import worse_than_constant
+    from edgetrain.sdk import serving
+    from edgetrain.sdk.model_documents import PromoteDocument
+    from edgetrain.sdk.models import find_model
     from edgetrain.stores.promotions import Promotions
 
     deployed = federation(cloud, data_dir, task)

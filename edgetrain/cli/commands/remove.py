@@ -12,7 +12,7 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.connection import Connection
+    from edgetrain.sdk.connection import Connection
 
 #: Resource type -> its name in the list.
 WORDS = {
@@ -33,8 +33,8 @@ def remove(
 
     Lists the resources, and asks for the AWS account id as confirmation.
     """
-    from edgetrain.client import removal
-    from edgetrain.naming import prefix_of
+    from edgetrain.deployment.naming import prefix_of
+    from edgetrain.sdk import removal
 
     connected, prefix = connection(cloud, data_dir), prefix_of()
     stacks = removal.deployed_stacks(connected, prefix)

@@ -35,8 +35,8 @@ def report(
 
     The file works offline. With several runs, the report compares them.
     """
-    from edgetrain.client.run_documents import ReportDocument
-    from edgetrain.client.whole_files import replace_file
+    from edgetrain.sdk.run_documents import ReportDocument
+    from edgetrain.sdk.whole_files import replace_file
 
     body = _page(runs, cloud, data_dir).encode()
     try:
@@ -50,7 +50,7 @@ def report(
 
 
 def _page(ids: list[str], cloud: CloudName, data_dir: Path | None) -> str:
-    from edgetrain.client.reporting import is_training, write_page, write_training_page
+    from edgetrain.sdk.reporting import is_training, write_page, write_training_page
     from edgetrain.stores.jobs import SageMakerJobs
 
     deployed = federation(cloud, data_dir)

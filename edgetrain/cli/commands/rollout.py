@@ -14,9 +14,9 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument
 from edgetrain.errors import DataInvalid
 
 if TYPE_CHECKING:
-    from edgetrain.client.device_documents import RolloutDocument
-    from edgetrain.client.federation import Federation
-    from edgetrain.client.rollouts import Rollouts
+    from edgetrain.sdk.device_documents import RolloutDocument
+    from edgetrain.sdk.federation import Federation
+    from edgetrain.sdk.rollouts import Rollouts
 
 
 def rollout(
@@ -34,7 +34,7 @@ def rollout(
     as_json: Json = False,
 ) -> None:
     """Roll a version out to some or all devices. The roll-out halts automatically if the version fails on too many of them."""
-    from edgetrain.client.models import find_model, verify_model
+    from edgetrain.sdk.models import find_model, verify_model
 
     deployed = federation(cloud, data_dir, task)
     manifest = find_model(deployed, task, version)
@@ -52,8 +52,8 @@ def rollback(
 
 
 def _rollouts(deployed: "Federation", cloud: CloudName, data_dir: Path | None) -> "Rollouts":
-    from edgetrain.client.publisher import connect_publisher
-    from edgetrain.client.rollouts import Rollouts
+    from edgetrain.sdk.publisher import connect_publisher
+    from edgetrain.sdk.rollouts import Rollouts
 
     publisher, devices = connect_publisher(connection(cloud, data_dir))
     return Rollouts(devices, deployed.models, publisher, partial(datetime.now, UTC))

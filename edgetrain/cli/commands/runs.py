@@ -11,7 +11,7 @@ from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, RunArgument
 
 if TYPE_CHECKING:
-    from edgetrain.client.run_documents import RunDocument
+    from edgetrain.sdk.run_documents import RunDocument
 
 group = new_group("List, show, follow, stop and resume runs.")
 
@@ -19,8 +19,8 @@ group = new_group("List, show, follow, stop and resume runs.")
 @group.command("list")
 def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """List all runs, newest first."""
-    from edgetrain.client.run_documents import RunsDocument
-    from edgetrain.client.runs import list_runs
+    from edgetrain.sdk.run_documents import RunsDocument
+    from edgetrain.sdk.runs import list_runs
 
     runs = tuple(list_runs(federation(cloud, data_dir)))
     if as_json:
@@ -39,7 +39,7 @@ def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: 
 @group.command()
 def show(run: RunArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Show a run: its input, rounds, refused updates and model."""
-    from edgetrain.client.runs import read_run
+    from edgetrain.sdk.runs import read_run
 
     document = read_run(federation(cloud, data_dir), run)
     if as_json:
@@ -53,7 +53,7 @@ def follow(
     run: RunArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False
 ) -> None:
     """Follow a run until it ends. Ctrl-C stops following; the run continues."""
-    from edgetrain.client.runs import state_of
+    from edgetrain.sdk.runs import state_of
     from edgetrain.stores.starting import StartedRun
 
     deployed = federation(cloud, data_dir)
@@ -64,7 +64,7 @@ def follow(
 @group.command()
 def stop(run: RunArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Stop a run. It keeps its finished rounds and can be resumed."""
-    from edgetrain.client.runs import read_run, stop_run
+    from edgetrain.sdk.runs import read_run, stop_run
 
     deployed = federation(cloud, data_dir)
     stop_run(deployed, run)

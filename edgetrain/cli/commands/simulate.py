@@ -28,7 +28,7 @@ from edgetrain.cli.run_options import (
 from edgetrain.cli.typed_input import compose, parse_target
 
 if TYPE_CHECKING:
-    from edgetrain.client.run_documents import RoundDocument
+    from edgetrain.sdk.run_documents import RoundDocument
 
 
 @with_data_options
@@ -63,9 +63,9 @@ def simulate(
 ) -> None:
     """Simulate a federated run on this machine, without a cloud. Gives the same model as a deployed run."""
     from edgetrain.cli.proposals import task_for
-    from edgetrain.client.strategies import find_own_strategy
     from edgetrain.datasets.sources import ClientSource
-    from edgetrain.simulation.simulate import simulate as play
+    from edgetrain.sdk.simulation.simulate import simulate as play
+    from edgetrain.sdk.strategies import find_own_strategy
 
     own = find_own_strategy(strategy)
     with task_for(task, options) as chosen:

@@ -9,7 +9,7 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from edgetrain.client.documents import StatusDocument
+    from edgetrain.sdk.documents import StatusDocument
 
 
 def status(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
@@ -35,8 +35,8 @@ def status(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json:
 
 def look(cloud: CloudName, data_dir: "Path | None") -> "StatusDocument":
     """Return the status of the cloud, and of its stacks if it runs."""
-    from edgetrain.client.documents import StatusDocument
-    from edgetrain.local import process
+    from edgetrain.deployment import process
+    from edgetrain.sdk.documents import StatusDocument
 
     if cloud is CloudName.AWS:
         stacks, web = _deployed(cloud, data_dir)
@@ -61,7 +61,7 @@ def look(cloud: CloudName, data_dir: "Path | None") -> "StatusDocument":
 
 def _deployed(cloud: CloudName, data_dir: "Path | None") -> tuple[dict[str, str], str | None]:
     """Return the stacks with their status, and the URL of the web app, or None if it is not deployed."""
-    from edgetrain.client.outputs import read_stacks
+    from edgetrain.sdk.outputs import read_stacks
 
     stacks, outputs = read_stacks(connection(cloud, data_dir).client("cloudformation"))
     return stacks, outputs.get("WebUrl")

@@ -5,16 +5,16 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from edgetrain.application.places import project_dir
 from edgetrain.cli import console
 from edgetrain.cli.cloud import federation
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOrFileArgument
+from edgetrain.deployment.places import project_dir
 from edgetrain.errors import CloudNotRunning, NotDeployed, TaskChanged, TaskInvalid
 
 if TYPE_CHECKING:
-    from edgetrain.client.documents import TaskDocument
-    from edgetrain.client.federation import Federation
+    from edgetrain.sdk.documents import TaskDocument
+    from edgetrain.sdk.federation import Federation
     from edgetrain.tasks.base import Task
 
 #: Engine of a task's first model on this machine -> its description.
@@ -30,7 +30,7 @@ group = new_group("List, show, create and build tasks.")
 @group.command("list")
 def list_(*, as_json: Json = False) -> None:
     """List the built-in tasks and those of installed packages."""
-    from edgetrain.client.documents import TasksDocument
+    from edgetrain.sdk.documents import TasksDocument
     from edgetrain.tasks.registry import get_task, task_names
 
     found = []
@@ -59,7 +59,7 @@ def show(
     """Show a task: its examples, labels, models and training settings."""
     from edgetrain.reporting import numbers
     from edgetrain.runtime.engines import engine_of
-    from edgetrain.tasks.building import built_before, chosen_model
+    from edgetrain.tasks.compiler.building import built_before, chosen_model
     from edgetrain.tasks.registry import get_task
 
     chosen = get_task(task)
@@ -113,8 +113,8 @@ def new(
 
     The file defines a small working classifier for rows of numbers, for you to edit. Existing files are not overwritten.
     """
-    from edgetrain.client.documents import NewTaskDocument
-    from edgetrain.tasks.beginning import write_task
+    from edgetrain.sdk.documents import NewTaskDocument
+    from edgetrain.tasks.new_task import write_task
 
     file = write_task(name, out, full=full)
     document = NewTaskDocument(task=name, file=str(file))
@@ -145,10 +145,10 @@ def build(
 
     Writes `program.tflite`, the initial `weights.safetensors`, `task.json`, and the parts of the `model.tflite` of published versions.
     """
-    from edgetrain.client.documents import BuildDocument
-    from edgetrain.client.task_changes import task_of_data, upload_build
+    from edgetrain.sdk.documents import BuildDocument
+    from edgetrain.sdk.task_changes import task_of_data, upload_build
     from edgetrain.stores.current_task import find_index
-    from edgetrain.tasks.building import build_program, keep_program
+    from edgetrain.tasks.compiler.building import build_program, keep_program
     from edgetrain.tasks.registry import get_task
 
     chosen = get_task(task)
@@ -190,7 +190,7 @@ def build(
 
 def describe(task: "Task") -> "TaskDocument":
     """Describe a task without importing TensorFlow."""
-    from edgetrain.client.documents import TaskDocument
+    from edgetrain.sdk.documents import TaskDocument
     from edgetrain.tasks.calls import models_of
     from edgetrain.tasks.kinds import loss_named
 

@@ -21,6 +21,6 @@ def token(
 
     For example: curl -H "Authorization: Bearer $(edgetrain token scanner)" "$API_URL/labels/objects"
     """
-    from edgetrain.client.tokens import fetch_token
+    from edgetrain.sdk.tokens import fetch_token
 
     sys.stdout.write(f"{fetch_token(connection(cloud, data_dir), name)}\n")

@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from edgetrain.application.places import make_importable, project_dir
 from edgetrain.cli import console, scores
 from edgetrain.cli.cloud import check_task, connection, federation, pause_between_looks
 from edgetrain.cli.data_options import DataOptions, flag, with_data_options
 from edgetrain.cli.numbers import share
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
 from edgetrain.cli.own_tasks import prepare_job
+from edgetrain.deployment.places import make_importable, project_dir
 from edgetrain.errors import Interrupted, UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.documents import TrainingDocument
+    from edgetrain.sdk.documents import TrainingDocument
 
 WHERE, HOW = "Training job", "Training settings"
 TRAINERS_OWN = "the trainer's default"
@@ -154,8 +154,8 @@ def play(
     training_input: dict[str, Any], cloud: CloudName, data_dir: Path | None, *, detach: bool, as_json: bool
 ) -> None:
     """Start a central training with this input (None: the default) and follow it."""
-    from edgetrain.client.documents import StartedTrainingDocument
-    from edgetrain.client.trainings import connect_trainings, ended, epoch_of, follow, read_training, start_training
+    from edgetrain.sdk.documents import StartedTrainingDocument
+    from edgetrain.sdk.trainings import connect_trainings, ended, epoch_of, follow, read_training, start_training
 
     check_task(training_input["task"], cloud, data_dir)
     connected = connection(cloud, data_dir)
@@ -198,8 +198,8 @@ def _tell(document: "TrainingDocument") -> None:
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
     from edgetrain.cli.proposals import task_for
-    from edgetrain.client.documents import TrainDocument
     from edgetrain.datasets.sources import ClientSource
+    from edgetrain.sdk.documents import TrainDocument
 
     make_importable()
     from training_jobs.local import train_locally

@@ -10,7 +10,7 @@ from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 
 if TYPE_CHECKING:
-    from edgetrain.client.documents import TrainingDocument
+    from edgetrain.sdk.documents import TrainingDocument
 
 group = new_group("List and show central trainings.")
 
@@ -18,8 +18,8 @@ group = new_group("List and show central trainings.")
 @group.command("list")
 def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """List all central trainings, newest first."""
-    from edgetrain.client.documents import TrainingsDocument
-    from edgetrain.client.trainings import connect_trainings, list_trainings
+    from edgetrain.sdk.documents import TrainingsDocument
+    from edgetrain.sdk.trainings import connect_trainings, list_trainings
 
     found = tuple(list_trainings(connect_trainings(connection(cloud, data_dir))))
     if as_json:
@@ -47,7 +47,7 @@ def show(
     as_json: Json = False,
 ) -> None:
     """Show a central training: its status, the reason for it, and its scores next to those of the live version."""
-    from edgetrain.client.trainings import connect_trainings, read_training
+    from edgetrain.sdk.trainings import connect_trainings, read_training
 
     document = read_training(connect_trainings(connection(cloud, data_dir)), training)
     if as_json:

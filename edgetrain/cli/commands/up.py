@@ -14,8 +14,8 @@ from edgetrain.cli.options import DataDir, Json
 
 if TYPE_CHECKING:
     from edgetrain.cli.steps import Say
-    from edgetrain.client.connection import Connection
-    from edgetrain.local.process import RunningCloud
+    from edgetrain.deployment.process import RunningCloud
+    from edgetrain.sdk.connection import Connection
 
 #: Seconds between two checks of a cloud in the foreground.
 LOOK_SECONDS = 1.0
@@ -43,7 +43,7 @@ def up(
     Registers the pretrained detector unless a version of it exists, and builds the web app if its sources changed.
     Ctrl-C stops the cloud. With `--detach`, it runs until `edgetrain down`.
     """
-    from edgetrain.client.connection import Connection
+    from edgetrain.sdk.connection import Connection
 
     folder = data_dir_of(data_dir)
     try:
@@ -89,9 +89,9 @@ def furnish(cloud: "Connection", say: "Say" = console.note) -> str:
         NotDeployed: the application is not deployed there.
     """
     from edgetrain.cli.commands.web import publish_site
-    from edgetrain.client.federation import connect
-    from edgetrain.client.models import list_models
-    from edgetrain.client.pretrained import import_pretrained
+    from edgetrain.sdk.federation import connect
+    from edgetrain.sdk.models import list_models
+    from edgetrain.sdk.pretrained import import_pretrained
     from edgetrain.tasks.objects import TASK
 
     federation = connect(cloud)
@@ -102,7 +102,7 @@ def furnish(cloud: "Connection", say: "Say" = console.note) -> str:
 
 
 def _say(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, as_json: bool) -> None:
-    from edgetrain.client.documents import StatusDocument
+    from edgetrain.sdk.documents import StatusDocument
 
     if as_json:
         console.emit(
@@ -126,7 +126,7 @@ def _say(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, a
 
 def _wait(folder: Path) -> None:
     """Wait until another process stops the cloud."""
-    from edgetrain.local import process
+    from edgetrain.deployment import process
 
     while process.status(folder) is not None:
         time.sleep(LOOK_SECONDS)

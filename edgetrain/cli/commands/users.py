@@ -13,8 +13,8 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.client.sign_in import SignIn
-    from edgetrain.client.user_documents import PersonDocument
+    from edgetrain.sdk.sign_in import SignIn
+    from edgetrain.sdk.user_documents import PersonDocument
 
 group = new_group("Manage accounts: people who sign in to the web app, and machine users with API tokens for scripts.")
 
@@ -33,7 +33,7 @@ def add(
     as_json: Json = False,
 ) -> None:
     """Add a machine user for a script, which gets its API tokens from `edgetrain token NAME`."""
-    from edgetrain.client.users import add_machine
+    from edgetrain.sdk.users import add_machine
 
     wanted = tuple(scope.strip() for scope in scopes.split(",") if scope.strip())
     machine = add_machine(_sign_in(cloud, data_dir), name, wanted)
@@ -63,9 +63,9 @@ def invite(
     as_json: Json = False,
 ) -> None:
     """Create a web app account for a person. The generated password is printed only once."""
-    from edgetrain.client.users import invite as invite_person
     from edgetrain.contracts.feedback import REVIEWERS
     from edgetrain.contracts.run_input import ADMINS
+    from edgetrain.sdk.users import invite as invite_person
 
     sign_in = _sign_in(cloud, data_dir)
     password = _read_password() if password_stdin else None
@@ -89,8 +89,8 @@ def reviewer(
     data_dir: DataDir = None,
 ) -> None:
     """Give a person the reviewer role, to review feedback in the web app. It takes effect at the next sign-in."""
-    from edgetrain.client.users import change_group
     from edgetrain.contracts.feedback import REVIEWERS
+    from edgetrain.sdk.users import change_group
 
     change_group(_sign_in(cloud, data_dir), name, REVIEWERS, wanted=not stop)
     console.result(f"{name} {'is no longer' if stop else 'is'} a reviewer, from the next sign-in on.")
@@ -105,8 +105,8 @@ def admin(
     data_dir: DataDir = None,
 ) -> None:
     """Give a person the administrator role, to start and stop runs in the web app. It takes effect at the next sign-in."""
-    from edgetrain.client.users import change_group
     from edgetrain.contracts.run_input import ADMINS
+    from edgetrain.sdk.users import change_group
 
     change_group(_sign_in(cloud, data_dir), name, ADMINS, wanted=not stop)
     console.result(f"{name} {'is no longer' if stop else 'is'} an administrator, from the next sign-in on.")
@@ -115,7 +115,7 @@ def admin(
 @group.command("list")
 def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """List people and machine users, with the state of their access."""
-    from edgetrain.client.users import list_users
+    from edgetrain.sdk.users import list_users
 
     users = list_users(_sign_in(cloud, data_dir))
     if as_json:
@@ -142,7 +142,7 @@ def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: 
 @group.command()
 def remove(name: Name, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None) -> None:
     """Remove a person or a machine user. A person who is signed in keeps access for up to one hour."""
-    from edgetrain.client.users import remove as remove_user
+    from edgetrain.sdk.users import remove as remove_user
 
     remove_user(_sign_in(cloud, data_dir), name)
     console.result(f"{name} is removed.")
@@ -151,8 +151,8 @@ def remove(name: Name, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = No
 @group.command()
 def sync(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Restore access of machine users after a deployment has reset the API's authoriser."""
-    from edgetrain.client.user_documents import SyncedDocument
-    from edgetrain.client.users import sync as sync_users
+    from edgetrain.sdk.user_documents import SyncedDocument
+    from edgetrain.sdk.users import sync as sync_users
 
     names = sync_users(_sign_in(cloud, data_dir))
     if as_json:
@@ -172,7 +172,7 @@ def _kind(person: "PersonDocument") -> str:
 
 
 def _sign_in(cloud: CloudName, data_dir: Path | None) -> "SignIn":
-    from edgetrain.client.sign_in import connect_sign_in
+    from edgetrain.sdk.sign_in import connect_sign_in
 
     return connect_sign_in(connection(cloud, data_dir))
 

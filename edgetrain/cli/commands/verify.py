@@ -12,8 +12,8 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, RunArgument
 from edgetrain.errors import RunNotVerified
 
 if TYPE_CHECKING:
-    from edgetrain.client.run_documents import VerifiedRunDocument
-    from edgetrain.verification.findings import RunVerdict
+    from edgetrain.rounds.verification.findings import RunVerdict
+    from edgetrain.sdk.run_documents import VerifiedRunDocument
 
 
 def verify(
@@ -34,11 +34,11 @@ def verify(
 
     Exits with code 1 if an object is missing, altered or different, and names each one.
     """
-    from edgetrain.verification.verify_run import verify_run
+    from edgetrain.rounds.verification.verify_run import verify_run
 
     deployed, seeds = federation(cloud, data_dir), None
     if noise:
-        from edgetrain.client.privacy import open_seeds
+        from edgetrain.sdk.privacy import open_seeds
 
         seeds = open_seeds(connection(cloud, data_dir))
     with console.counting(f"recomputing the rounds of {run}") as progress:
@@ -56,7 +56,7 @@ def verify(
 
 
 def _document(verdict: "RunVerdict") -> "VerifiedRunDocument":
-    from edgetrain.client.run_documents import FindingDocument, VerifiedRound, VerifiedRunDocument
+    from edgetrain.sdk.run_documents import FindingDocument, VerifiedRound, VerifiedRunDocument
 
     return VerifiedRunDocument(
         run_id=verdict.run_id,

@@ -5,20 +5,20 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from edgetrain.application.places import application_dir
 from edgetrain.cli import console
 from edgetrain.cli.cloud import connection
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.cli.sharing import shared, until_interrupted
+from edgetrain.deployment.places import application_dir
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
     from edgetrain.cli.steps import Say
-    from edgetrain.client.connection import Connection
-    from edgetrain.client.documents import PublishedDocument
-    from edgetrain.client.web_site import SitePublisher
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.documents import PublishedDocument
+    from edgetrain.sdk.web_site import SitePublisher
 
 group = new_group("Build, publish, share and remove the web app.")
 
@@ -60,8 +60,8 @@ def share(
     Uses HTTPS, because browsers allow the camera, sign-in and models only on secure pages. The certificate is self-signed, so each
     browser shows a warning once. Only the web app, its API, the sign-in and presigned files are accessible.
     """
-    from edgetrain.client.outputs import read_outputs
-    from edgetrain.client.web_site import Site
+    from edgetrain.sdk.outputs import read_outputs
+    from edgetrain.sdk.web_site import Site
 
     cloud = connection(CloudName.LOCAL, data_dir)
     url = Site.of(read_outputs(cloud.client("cloudformation"))).url
@@ -89,7 +89,7 @@ def bundle(dist: Path | None = None, *, build: bool = True, say: "Say" = console
         NodeMissing: building needs Node.js, which is not installed.
         BuildFailed: the build failed.
     """
-    from edgetrain.local.web_bundle import web_bundle
+    from edgetrain.deployment.web_bundle import web_bundle
 
     if dist is not None:
         return dist
@@ -111,8 +111,8 @@ def publish_site(cloud: "Connection", say: "Say") -> "PublishedDocument":
 
 
 def _publisher(cloud: "Connection") -> "SitePublisher":
-    from edgetrain.client.outputs import read_outputs
-    from edgetrain.client.web_site import Site, SitePublisher
+    from edgetrain.sdk.outputs import read_outputs
+    from edgetrain.sdk.web_site import Site, SitePublisher
 
     site = Site.of(read_outputs(cloud.client("cloudformation")))
     return SitePublisher(site, cloud.client("s3"), cloud.client("cloudfront"))

@@ -13,11 +13,12 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
-from edgetrain.application.places import application_dir, is_application, make_importable, project_dir
 from edgetrain.cli.browser import find_browser
 from edgetrain.cli.doctor.findings import Finding, fail, ok, warn
+from edgetrain.deployment.node import node_environment
+from edgetrain.deployment.places import application_dir, is_application, project_dir
 from edgetrain.errors import EdgetrainError, UsageError
-from edgetrain.installation import extra_command
+from edgetrain.support.installation import extra_command
 
 #: Minor versions of Python 3 (pyproject.toml, README).
 PYTHONS: Final = range(11, 14)
@@ -108,9 +109,6 @@ def _node_and_cdk() -> Iterator[Finding]:
 
 def _node() -> Finding:
     """Check Node.js, found in the same way as for the CDK."""
-    make_importable()
-    from stacks.node import node_environment
-
     try:
         path = shutil.which("node", path=node_environment()["PATH"])
     except EdgetrainError as error:
@@ -159,7 +157,7 @@ def _data_dir(data_dir: Path) -> Finding:
 
 
 def _port(data_dir: Path, port: int) -> Finding:
-    from edgetrain.local import process
+    from edgetrain.deployment import process
 
     running = process.status(data_dir)
     if running is not None:

@@ -11,7 +11,7 @@ It needs n >= 4 f + 3. A false update that is close to the others as a whole, bu
 
 import numpy as np
 
-from edgetrain.federated.liars import number_of
+from edgetrain.federated.robust_checks import number_of
 from edgetrain.federated.strategies.base import Sums
 from edgetrain.federated.strategies.krum import Krum, scores
 from edgetrain.federated.strategies.rule import Float32, Float64, Int64, steps

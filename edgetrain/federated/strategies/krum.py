@@ -14,7 +14,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from edgetrain.federated.liars import number_of
+from edgetrain.federated.robust_checks import number_of
 from edgetrain.federated.strategies.rule import Float64, Rule, in_order
 
 

@@ -11,7 +11,7 @@ m = n - f - 2, the most for which Damaskinos et al.: "AggregaThor: Byzantine Mac
 
 import numpy as np
 
-from edgetrain.federated.liars import number_of
+from edgetrain.federated.robust_checks import number_of
 from edgetrain.federated.strategies.krum import Krum, scores
 from edgetrain.federated.strategies.rule import Float64
 

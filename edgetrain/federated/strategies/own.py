@@ -16,7 +16,7 @@ import numpy.typing as npt
 
 from edgetrain.errors import StrategyInvalid
 from edgetrain.federated.strategies.base import RATE, State, Strategy, Sums
-from edgetrain.reading.source_lines import line_of
+from edgetrain.text.source_lines import line_of
 
 #: Modules outside the standard library that a strategy's file may import.
 IMPORTED: Final = {"numpy"}

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from edgetrain import prices
+from edgetrain.reporting import prices
 from edgetrain.reporting.costs import Cost, CostLine
 from edgetrain.reporting.trainings.facts import TrainingFacts
 

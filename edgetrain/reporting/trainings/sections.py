@@ -3,9 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from edgetrain import prices
 from edgetrain.contracts import metric_of
-from edgetrain.reporting import numbers
+from edgetrain.reporting import numbers, prices
 from edgetrain.reporting.charts import Chart, Line, draw, thinned
 from edgetrain.reporting.costs import Cost
 from edgetrain.reporting.markup import Markup, element, facts_list, folded, table

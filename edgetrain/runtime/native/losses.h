@@ -1,4 +1,4 @@
-/* The mean loss of a batch, and `rate` times its gradient. `edgetrain/tasks/lowering/losses.py` has the same equations for LiteRT. */
+/* The mean loss of a batch, and `rate` times its gradient. `edgetrain/tasks/compiler/lowering/losses.py` has the same equations for LiteRT. */
 #ifndef EDGETRAIN_LOSSES
 #define EDGETRAIN_LOSSES
 

@@ -8,7 +8,7 @@ import pytest
 import requests
 from PIL import Image
 
-from edgetrain.cli.photographs import PHOTOGRAPHS, photograph
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
 
 TASK = "objects"
 EXIF_ORIENTATION = 0x0112

@@ -10,10 +10,10 @@ import psutil
 import pytest
 
 from edgetrain import limits
-from edgetrain.cli.photographs import photograph
-from edgetrain.client.feedback import connect_feedback
+from edgetrain.cli.demos.photographs import photograph
+from edgetrain.deployment import process
 from edgetrain.errors import ApiUnavailable
-from edgetrain.local import process
+from edgetrain.sdk.feedback import connect_feedback
 from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.deployed_devices import enrolled_device
 from tests.session_cloud import throttled_function

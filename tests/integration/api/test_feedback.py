@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from edgetrain.cli.photographs import photograph
-from edgetrain.client.feedback import connect_feedback
+from edgetrain.cli.demos.photographs import photograph
+from edgetrain.sdk.feedback import connect_feedback
 
 TASK = "objects"
 BOX = [3, 0.125, 0.25, 0.5, 0.75]

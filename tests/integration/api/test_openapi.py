@@ -6,11 +6,11 @@ import sys
 
 import pytest
 
-from docs import postman
 from edgetrain.api.openapi import SCOPES, document, text_of
-from stacks.node import node_environment
+from edgetrain.deployment.node import node_environment
 from tests.integration.federation.conftest import Player
 from tests.session_cloud import PROJECT, throttled_function
+from tools import postman
 
 NEWMAN = PROJECT / "node_modules" / "newman" / "bin" / "newman.js"
 #: Checks of Schemathesis that cannot succeed, with the reason.

@@ -5,12 +5,12 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
-from edgetrain.client.data import Split, import_data
-from edgetrain.client.documents import TrainingDocument
-from edgetrain.client.models import find_model
-from edgetrain.client.trainings import Trainings, connect_trainings, ended, follow, start_training
 from edgetrain.contracts import ServedPointer
 from edgetrain.errors import DataNotFound, InvalidRunInput, ModelNotFound, RunInputDiffers, TrainingJobFailed
+from edgetrain.sdk.data import Split, import_data
+from edgetrain.sdk.documents import TrainingDocument
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.trainings import Trainings, connect_trainings, ended, follow, start_training
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.session_cloud import Cloud

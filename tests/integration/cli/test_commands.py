@@ -10,9 +10,9 @@ import time
 import pytest
 from jsonschema import validate
 
-from edgetrain.cli import photographs
-from edgetrain.client.connection import Connection
+from edgetrain.cli.demos import photographs
 from edgetrain.detection.pictures import read_picture
+from edgetrain.sdk.connection import Connection
 from tests.integration.cli.conftest import PATIENCE_SECONDS, PROJECT, wait_for
 
 REFERENCE = PROJECT / "docs" / "reference"

@@ -8,10 +8,10 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import numpy as np
 import pytest
 
-from edgetrain.client import detecting
-from edgetrain.client.detecting import DetectionApi, http_send
 from edgetrain.detection.pictures import Picture
 from edgetrain.errors import ApiRefused, ApiUnavailable
+from edgetrain.sdk import detecting
+from edgetrain.sdk.detecting import DetectionApi, http_send
 
 PICTURE = Picture(np.zeros((2, 2, 3), np.uint8), "image/jpeg")
 

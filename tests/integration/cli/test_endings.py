@@ -7,9 +7,9 @@ import sys
 import psutil
 import pytest
 
-from edgetrain.cli import reference
+from edgetrain.cli.demos import central_baseline
+from edgetrain.deployment import process
 from edgetrain.errors import RunFailed
-from edgetrain.local import process
 from tests.integration.cli.conftest import PATIENCE_SECONDS, family, left_over, wait_for
 
 
@@ -64,19 +64,19 @@ def stand_in(monkeypatch, code):
     """Replace the trainer by a process that runs `code`."""
     real = subprocess.Popen
     monkeypatch.setattr(
-        reference.subprocess, "Popen", lambda _command, **how: real([sys.executable, "-c", code], **how)
+        central_baseline.subprocess, "Popen", lambda _command, **how: real([sys.executable, "-c", code], **how)
     )
 
 
 def test_the_trainers_document_is_read(tmp_path, monkeypatch):
     stand_in(monkeypatch, """print('{"task": "digits", "metrics": {"accuracy": 0.5}, "seconds": 1, "folder": "f"}')""")
-    with reference.central_training("digits", tmp_path, tmp_path / "log") as training:
+    with central_baseline.central_training("digits", tmp_path, tmp_path / "log") as training:
         assert training.result().metrics == {"accuracy": 0.5}
 
 
 def test_a_failed_trainer_is_reported_with_its_log(tmp_path, monkeypatch):
     stand_in(monkeypatch, "import sys; sys.stderr.write('broken'); sys.exit(3)")
-    beside = reference.central_training("digits", tmp_path, tmp_path / "log")
+    beside = central_baseline.central_training("digits", tmp_path, tmp_path / "log")
     with beside as training, pytest.raises(RunFailed, match=r"exit code 3: see .*log"):
         training.result()
     assert (tmp_path / "log").read_text() == "broken"
@@ -87,7 +87,7 @@ def test_an_abandoned_trainer_ends_with_its_children(tmp_path, monkeypatch):
         "import subprocess, sys, time; subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(600)'])"
     )
     stand_in(monkeypatch, grandchild + "; print('ready', flush=True); time.sleep(600)")
-    with reference.central_training("digits", tmp_path, tmp_path / "log") as training:
+    with central_baseline.central_training("digits", tmp_path, tmp_path / "log") as training:
         assert training.process.stdout.readline() == b"ready\n"
         started = family(training.process.pid)
         assert len(started) == 2

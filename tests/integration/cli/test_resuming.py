@@ -7,7 +7,7 @@ import pytest
 
 from edgetrain.cli.cloud import connection
 from edgetrain.cli.options import CloudName
-from edgetrain.client.federation import connect
+from edgetrain.sdk.federation import connect
 from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, wait_for
 from tests.integration.federation.conftest import Player
 from tests.session_cloud import Cloud

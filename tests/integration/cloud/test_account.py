@@ -5,8 +5,8 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from edgetrain.client.connection import Connection
-from edgetrain.client.removal import deployed_stacks, remove
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.removal import deployed_stacks, remove
 from localcloud.tests.integration.cloud.conftest import ROLE
 
 STAYS = {"DeletionPolicy": "Retain"}

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from edgetrain.deployment import assembly as module
+from edgetrain.deployment.assembly import assembly
 from edgetrain.errors import DeploymentFailed, UsageError
-from edgetrain.local import assembly as module
-from edgetrain.local.assembly import assembly
 
 APP = """
 import json, os, pathlib, sys
@@ -23,7 +23,12 @@ print("edgetrain: building a layer", file=sys.stderr)
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a checkout whose application only records that it ran."""
-    for name, text in {"app.py": APP, "cdk.json": "{}", "stacks/storage.py": "", "edgetrain/keys.py": ""}.items():
+    for name, text in {
+        "app.py": APP,
+        "cdk.json": "{}",
+        "edgetrain/cdk/storage.py": "",
+        "edgetrain/keys.py": "",
+    }.items():
         path = tmp_path / "checkout" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)

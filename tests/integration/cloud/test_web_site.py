@@ -12,9 +12,9 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 
-from edgetrain.client.web_site import Site, SitePublisher
-from edgetrain.local import process
-from edgetrain.local.process import RunningCloud
+from edgetrain.deployment import process
+from edgetrain.deployment.process import RunningCloud
+from edgetrain.sdk.web_site import Site, SitePublisher
 from localcloud.place import LOOPBACK
 from localcloud.tests.integration.cloud.conftest import make_client
 from localcloud.tests.unit.cloudfront.conftest import site_template

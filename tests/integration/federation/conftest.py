@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 
 from edgetrain import keys
-from edgetrain.client.data import Split, import_data
-from edgetrain.client.federation import Federation
-from edgetrain.client.programs import upload_program
-from edgetrain.client.run_documents import RunDocument
-from edgetrain.client.runs import read_run
 from edgetrain.contracts import Cohort, DataIndex
+from edgetrain.sdk.data import Split, import_data
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.programs import upload_program
+from edgetrain.sdk.run_documents import RunDocument
+from edgetrain.sdk.runs import read_run
 from edgetrain.stores.base import read_record
-from edgetrain.tasks.building import load_or_build
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
 from localcloud.tests.waiting import eventually
 from tests.session_cloud import Cloud, folder_of

@@ -8,11 +8,11 @@ import pytest
 from safetensors.numpy import load
 
 from edgetrain import keys
-from edgetrain.client.documents import ImportDocument
-from edgetrain.client.importing import import_task
-from edgetrain.client.run_documents import RunDocument
 from edgetrain.contracts import DataIndex, TaskSpec
 from edgetrain.datasets.leaf import LeafSource
+from edgetrain.sdk.documents import ImportDocument
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.run_documents import RunDocument
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.integration.cli.conftest import Shell

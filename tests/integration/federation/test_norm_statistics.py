@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from edgetrain.client.data import Split
-from edgetrain.client.importing import import_task
-from edgetrain.simulation.simulate import simulate
+from edgetrain.sdk.data import Split
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.digits import Digits
 from tests.integration.federation.conftest import Player
 

@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.client.run_documents import RunDocument, VerifiedRunDocument
-from edgetrain.client.strategies import bring_strategy
+from edgetrain.sdk.run_documents import RunDocument, VerifiedRunDocument
+from edgetrain.sdk.strategies import bring_strategy
 from tests.integration.federation.conftest import PATIENCE_SECONDS, Player
 from tests.session_cloud import PROJECT
 

@@ -6,12 +6,12 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
-from edgetrain.client.data import Split
-from edgetrain.client.importing import import_task
-from edgetrain.client.privacy import open_seeds, read_privacy, set_budget
-from edgetrain.simulation.simulate import simulate
+from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.sdk.data import Split
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.privacy import open_seeds, read_privacy, set_budget
+from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.registry import get_task
-from edgetrain.verification.verify_run import verify_run
 from tests.integration.federation.conftest import MODEL, TASK, Player
 
 PRIVACY = {"clip_norm": "adaptive", "noise_multiplier": 1.0}

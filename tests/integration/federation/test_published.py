@@ -8,8 +8,6 @@ import skimage.data
 from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain import keys
-from edgetrain.client.importing import import_task
-from edgetrain.client.models import download_model, find_model
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.pictures import PictureSource
@@ -19,6 +17,8 @@ from edgetrain.detection.pictures import resize
 from edgetrain.federated import weights
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.program import TrainingProgram
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.models import download_model, find_model
 from edgetrain.stores.promotions import NEEDED
 from edgetrain.tasks.registry import get_task
 from tests.integration.federation.conftest import Player

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from edgetrain import limits
-from edgetrain.client.following import RunWatcher, follow_run
-from edgetrain.client.run_documents import RunDocument
-from edgetrain.client.runs import state_of, stop_run
 from edgetrain.contracts import STARTED_BY
 from edgetrain.errors import RunInputDiffers, UsageError
+from edgetrain.sdk.following import RunWatcher, follow_run
+from edgetrain.sdk.run_documents import RunDocument
+from edgetrain.sdk.runs import state_of, stop_run
 from edgetrain.stores.run_history import find_row
 from edgetrain.stores.starting import StartedRun, resume_run, start_or_resume
 from localcloud.tests.waiting import eventually

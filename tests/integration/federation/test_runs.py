@@ -9,10 +9,10 @@ import pytest
 from safetensors.numpy import load
 
 from edgetrain import keys, limits
-from edgetrain.client.data import Split
-from edgetrain.client.models import find_model
-from edgetrain.client.run_documents import RoundDocument, RunDocument
-from edgetrain.simulation.simulate import simulate
+from edgetrain.sdk.data import Split
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.run_documents import RoundDocument, RunDocument
+from edgetrain.sdk.simulation.simulate import simulate
 from tests.integration.federation.conftest import MODEL, TASK, Player
 
 ROUNDS, COHORT = 3, 6
@@ -196,6 +196,6 @@ def test_two_executions_of_one_run_make_one_run(player: Player) -> None:
 
 
 def _models(player: Player) -> list:
-    from edgetrain.client.models import list_models
+    from edgetrain.sdk.models import list_models
 
     return list(list_models(player.federation, "digits"))

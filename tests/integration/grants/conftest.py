@@ -8,10 +8,10 @@ from typing import Any, Final
 import pytest
 
 from edgetrain import keys
-from edgetrain.client.hold_out import hold_out
 from edgetrain.contracts import Availability
-from edgetrain.edge.api import DeviceApi
+from edgetrain.device.api import DeviceApi
 from edgetrain.errors import ApiRefused
+from edgetrain.sdk.client_tests import hold_out
 from localcloud.iam.authoriser import Observed
 from localcloud.iam.composed import read_observations
 from localcloud.tests.waiting import LONG_PAUSE, eventually

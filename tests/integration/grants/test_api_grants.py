@@ -14,14 +14,14 @@ from typing import Any, Final
 import pytest
 import requests
 
-from edgetrain.client.models import find_model
-from edgetrain.client.publisher import connect_publisher
-from edgetrain.client.rollouts import Rollouts
 from edgetrain.contracts import DeviceReport, Manifest, VersionFailure
 from edgetrain.datasets.scenes import draw_scene
-from edgetrain.edge.api import DeviceApi
-from edgetrain.edge.queue import Sighting
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.publisher import connect_publisher
+from edgetrain.sdk.rollouts import Rollouts
 from localcloud.iam.composed import read_observations
 from tests.deployed_devices import bring_update, enrolled_device, next_ticket, read_files
 from tests.integration.federation.conftest import TASK as DIGITS

@@ -16,15 +16,15 @@ import psutil
 import pytest
 
 from edgetrain import keys
-from edgetrain.cli import photographs
-from edgetrain.client.connection import Connection
-from edgetrain.client.models import find_model
-from edgetrain.client.outputs import read_outputs
-from edgetrain.client.pretrained import import_pretrained
-from edgetrain.client.serving import Promoted, promote
+from edgetrain.cli.demos import photographs
 from edgetrain.contracts import FileEntry, Manifest
-from edgetrain.local import deployment, process
-from edgetrain.local.assembly import MANIFEST
+from edgetrain.deployment import embedded, process
+from edgetrain.deployment.assembly import MANIFEST
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.outputs import read_outputs
+from edgetrain.sdk.pretrained import import_pretrained
+from edgetrain.sdk.serving import Promoted, promote
 from edgetrain.stores.ledger import DynamoLedger
 from edgetrain.stores.promotions import Promotions
 from edgetrain.stores.s3 import S3ObjectStore
@@ -117,7 +117,7 @@ class Served:
         if change is not None:
             change(document["Resources"])
             template.write_text(json.dumps(document))
-        return deployment.deploy(self.connection.endpoint or "", self.assembly, say)[INFERENCE]
+        return embedded.deploy(self.connection.endpoint or "", self.assembly, say)[INFERENCE]
 
     def store_asset(self, key: str, files: dict[str, bytes]) -> str:
         """Add another `model.tar.gz` to the CDK's assets, and return its URL."""
@@ -134,11 +134,11 @@ class Served:
 @pytest.fixture(scope="session")
 def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
     data_dir = tmp_path_factory.mktemp("served")
-    built = deployment.assembly(PROJECT / "build" / "assembly", say)
+    built = embedded.assembly(PROJECT / "build" / "assembly", say)
     assembly = reduced(built, data_dir / "assembly")
     running = process.start(data_dir, port=0)
     try:
-        deployment.deploy(running.endpoint, assembly, say)
+        embedded.deploy(running.endpoint, assembly, say)
         made = Served(Connection.embedded(running.endpoint), data_dir, assembly)
         import_pretrained(made)  # type: ignore[arg-type]
         yield made

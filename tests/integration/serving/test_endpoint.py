@@ -10,8 +10,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from edgetrain import keys
+from edgetrain.deployment import embedded, process
 from edgetrain.errors import DeploymentFailed
-from edgetrain.local import deployment, process
 from localcloud.cloud import IMAGES
 from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.integration.serving.conftest import INFERENCE, LABEL_PERSON, Served, processes, under_load
@@ -113,7 +113,7 @@ def test_one_that_cannot_come_up_fails_its_stack_with_the_reason(served, photogr
 def test_a_killed_cloud_takes_its_containers_with_it(tmp_path, served):
     """(The fixture checks that a normal stop also leaves no processes.)"""
     running = process.start(tmp_path, port=0)
-    deployment.deploy(running.endpoint, served.assembly, lambda _: None)
+    embedded.deploy(running.endpoint, served.assembly, lambda _: None)
     serving = processes(tmp_path)
     assert len(serving) == 2
     os.kill(running.pid, signal.SIGKILL)

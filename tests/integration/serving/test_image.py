@@ -20,7 +20,7 @@ import pytest
 import requests
 
 from edgetrain import keys
-from edgetrain.archives import unpack
+from edgetrain.support.archives import unpack
 from localcloud.place import LOOPBACK
 from localcloud.sagemaker.container import free_port
 from localcloud.sagemaker.dockerfile import entry_point, environment, stages

@@ -8,11 +8,11 @@ import pytest
 
 from benchmarks.pretrained import measure
 from edgetrain import keys
-from edgetrain.cli.photographs import photograph
-from edgetrain.client import converted_detr
+from edgetrain.cli.demos.photographs import photograph
 from edgetrain.detection.pictures import read_picture
 from edgetrain.errors import PackageMissing
 from edgetrain.runtime.self_test import load_tested
+from edgetrain.sdk import converted_detr
 from edgetrain.tasks import objects
 from edgetrain.tasks.detr import description as detr
 

@@ -5,8 +5,8 @@ import subprocess
 import sys
 
 from edgetrain import keys
-from edgetrain.tasks import building, built_programs
-from edgetrain.tasks.built_programs import BuiltProgram
+from edgetrain.tasks.compiler import building, built_programs
+from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.registry import get_task
 
 HEAVY = ("ai_edge_litert", "keras", "sklearn", "tensorflow")

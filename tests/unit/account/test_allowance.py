@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain import prices
-from edgetrain.naming import PREFIX_VARIABLE
+from edgetrain.deployment.naming import PREFIX_VARIABLE
+from edgetrain.reporting import prices
 from tests.account import __main__ as program
 from tests.account.estimate import estimate, total
 from tests.target import TARGET_VARIABLE, Allowance, BeyondAllowance, in_an_account

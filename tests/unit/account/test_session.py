@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from edgetrain.client.connection import Connection
-from edgetrain.naming import PREFIX_VARIABLE
+from edgetrain.deployment.naming import PREFIX_VARIABLE
+from edgetrain.sdk.connection import Connection
 from tests.account import __main__ as program
 from tests.target import TARGET_VARIABLE
 

@@ -34,9 +34,9 @@ from edgetrain.api.runs import Runs
 from edgetrain.api.send_feedback import send_feedback
 from edgetrain.api.stop_run import stop_run
 from edgetrain.api.watched_rounds import WatchedRounds
-from edgetrain.client.federation import Federation
-from edgetrain.functions.route_entry import Route, serve_route
-from edgetrain.measures import Measures
+from edgetrain.lambda_entry.route_entry import Route, serve_route
+from edgetrain.sdk.federation import Federation
+from edgetrain.support.telemetry import Measures
 from tests.unit.fakes.api import FakeContext, FakeEndpoints, FakePictures, FakeVersions, detector
 from tests.unit.fakes.federation import memory_federation
 from tests.unit.fakes.feedback import FakeFeedback

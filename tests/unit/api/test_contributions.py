@@ -20,7 +20,7 @@ from edgetrain.api.list_tasks import list_tasks
 from edgetrain.api.refusals import CODES
 from edgetrain.contracts import Ticket
 from edgetrain.errors import RequestRefused
-from edgetrain.functions.route_entry import Route, serve_route
+from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.tickets import DynamoTickets

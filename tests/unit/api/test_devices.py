@@ -15,13 +15,13 @@ from edgetrain import limits
 from edgetrain.api.authorise_device import authorise_device
 from edgetrain.api.enrol_device import ID_DIGITS
 from edgetrain.contracts import DeviceReport, Enrolment, EnrolmentRow
-from edgetrain.devices.codes import secret_of
-from edgetrain.devices.p256 import PrivateKey, new_key, public_pem
-from edgetrain.devices.tokens import new_token, read_token
-from edgetrain.edge.api import DeviceApi
-from edgetrain.edge.http import Answer
-from edgetrain.edge.identity import Identity
-from edgetrain.functions.route_entry import serve_authoriser
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.http import Answer
+from edgetrain.device.identity import Identity
+from edgetrain.fleet.codes import secret_of
+from edgetrain.fleet.tokens import new_token, read_token
+from edgetrain.lambda_entry.route_entry import serve_authoriser
+from edgetrain.support.p256 import PrivateKey, new_key, public_pem
 from tests.unit.api.test_openapi import schema_of
 from tests.unit.fakes.api import FakeContext
 from tests.unit.fakes.devices import API, Deployment

@@ -19,7 +19,7 @@ from edgetrain.api.add_update import add_update
 from edgetrain.api.contributions import Rounds
 from edgetrain.api.get_next_task import get_next_task
 from edgetrain.api.list_tasks import list_tasks
-from edgetrain.functions.route_entry import Route, serve_route
+from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.tickets import DynamoTickets

@@ -13,7 +13,7 @@ from botocore.exceptions import NoCredentialsError
 
 from edgetrain import errors
 from edgetrain.api.refusals import CODES
-from edgetrain.functions import route_entry as entry
+from edgetrain.lambda_entry import route_entry as entry
 from edgetrain.stores.endpoints import SageMakerEndpoints
 from edgetrain.stores.incoming_pictures import S3PictureStore
 from tests.unit.api.bad_requests import DETECTIONS, JSON, picture

@@ -10,10 +10,10 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.central.start_training import Platform, start_training
-from edgetrain.client.data import Split, import_data
 from edgetrain.contracts import Feedback, StartedTraining, StartTrainingRequest, TrainedFile, TrainedModel
 from edgetrain.federated import weights
 from edgetrain.rounds.shared import RoundStores
+from edgetrain.sdk.data import Split, import_data
 from edgetrain.stores.promotions import Promotions
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.federation import memory_federation
@@ -58,10 +58,10 @@ def listed(files: dict[str, bytes]) -> bytes:
 @pytest.fixture(scope="session")
 def models() -> dict[str, dict[str, bytes]]:
     """Return two frozen models for digits in the format of a job's result: one with little training, and one without any."""
-    from edgetrain.tasks import exporting, variables
-    from edgetrain.tasks.building import task_spec
-    from edgetrain.tasks.freezing import freeze
-    from edgetrain.tasks.losses import KERAS_LOSSES
+    from edgetrain.tasks.compiler import exporting, variables
+    from edgetrain.tasks.compiler.building import task_spec
+    from edgetrain.tasks.compiler.freezing import freeze
+    from edgetrain.tasks.compiler.losses import KERAS_LOSSES
 
     model = exporting.seeded(DIGITS.models()["mlp"], 3)
     spec = task_spec(DIGITS, "mlp", variables.weight_specs(model))

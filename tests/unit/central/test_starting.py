@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from edgetrain import keys
-from edgetrain.client.client_data import import_clients
 from edgetrain.contracts import JOB_FIELDS, TrainingRecord
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.scenes import GeneratedScenes
 from edgetrain.errors import DataNotFound, InvalidRunInput, ModelNotFound, RunInputDiffers
+from edgetrain.sdk.client_data import import_clients
 from edgetrain.tasks.registry import get_task
 from tests.unit.central.conftest import PLATFORM
 from tests.unit.fakes.federation import memory_federation

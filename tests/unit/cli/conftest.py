@@ -13,11 +13,11 @@ import pytest
 import typer.testing
 from typer.testing import CliRunner
 
-import edgetrain.client.federation
-import edgetrain.local
+import edgetrain.deployment
+import edgetrain.sdk.federation
 from edgetrain.cli.app import app
-from edgetrain.client.federation import Federation
 from edgetrain.errors import CloudAlreadyRunning
+from edgetrain.sdk.federation import Federation
 from tests.unit.fakes.federation import memory_federation
 
 ENDPOINT = "http://127.0.0.1:4566"
@@ -46,7 +46,7 @@ class Outcome:
 
 @dataclass
 class FakeProcess:
-    """A fake of `edgetrain.local.process`, which records the data directories with a running cloud."""
+    """A fake of `edgetrain.deployment.process`, which records the data directories with a running cloud."""
 
     running: dict[Path, Any] = field(default_factory=dict)
     #: Events in order.
@@ -83,7 +83,7 @@ class FakeProcess:
 
 @dataclass
 class FakeDeployment:
-    """A fake of `edgetrain.local.deployment`, without a synthesis."""
+    """A fake of `edgetrain.deployment.embedded`, without a synthesis."""
 
     events: list[str]
     failure: BaseException | None = None
@@ -130,9 +130,9 @@ def deployment(monkeypatch: pytest.MonkeyPatch, process: FakeProcess) -> FakeDep
 
 
 def _replace(monkeypatch: pytest.MonkeyPatch, name: str, fake: Any) -> Any:
-    """Replace a module of `edgetrain.local` in all modules that import it."""
-    monkeypatch.setitem(sys.modules, f"edgetrain.local.{name}", fake)
-    monkeypatch.setattr(edgetrain.local, name, fake, raising=False)
+    """Replace a module of `edgetrain.deployment` in all modules that import it."""
+    monkeypatch.setitem(sys.modules, f"edgetrain.deployment.{name}", fake)
+    monkeypatch.setattr(edgetrain.deployment, name, fake, raising=False)
     return fake
 
 
@@ -141,7 +141,7 @@ def federation(monkeypatch: pytest.MonkeyPatch, process: FakeProcess, tmp_path: 
     """Return the federation in the cloud of the data directory."""
     process.start(tmp_path / "cloud")
     made = memory_federation()
-    monkeypatch.setattr(edgetrain.client.federation, "connect", lambda _connection: made)
+    monkeypatch.setattr(edgetrain.sdk.federation, "connect", lambda _connection: made)
     return made
 
 

@@ -6,8 +6,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from edgetrain.client import documents, logs, outputs
 from edgetrain.errors import BuildFailed, DeploymentFailed, NodeMissing, PortInUse
+from edgetrain.sdk import documents, logs, outputs
 from tests.unit.fakes.federation import OUTPUTS
 
 FLAT = {

@@ -6,8 +6,8 @@ import pytest
 
 from edgetrain.cli.comparison_picture import draw_comparison
 from edgetrain.cli.comparison_table import markdown
-from edgetrain.client.comparison_documents import ComparisonDocument, CurvePoint, WayDocument
 from edgetrain.contracts import StrategySettings
+from edgetrain.sdk.comparison_documents import ComparisonDocument, CurvePoint, WayDocument
 from tests.unit.fakes.federation import play
 
 

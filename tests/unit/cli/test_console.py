@@ -10,8 +10,8 @@ from edgetrain import errors
 from edgetrain.cli import application, console, failures, interrupts
 from edgetrain.cli.plain_console import PlainConsole
 from edgetrain.cli.steps import Steps
-from edgetrain.installation import extra_command
-from edgetrain.reading.printable import printable
+from edgetrain.support.installation import extra_command
+from edgetrain.text.printable import printable
 
 
 @pytest.mark.parametrize(

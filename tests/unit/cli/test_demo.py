@@ -8,14 +8,15 @@ from xml.etree import ElementTree
 
 import pytest
 
-import edgetrain.client.federation
+import edgetrain.sdk.federation
 from edgetrain import keys
-from edgetrain.cli import plot, reference
-from edgetrain.cli.commands import demo
-from edgetrain.client import documents, run_documents
-from edgetrain.client.runs import read_run
+from edgetrain.cli import plot
+from edgetrain.cli.demos import central_baseline
+from edgetrain.cli.demos import federation as demo
 from edgetrain.errors import DeploymentFailed
-from edgetrain.tasks import building
+from edgetrain.sdk import documents, run_documents
+from edgetrain.sdk.runs import read_run
+from edgetrain.tasks.compiler import building
 from tests.unit.cli.test_tasks_and_data import built
 from tests.unit.fakes.federation import PlayedRun, memory_federation, play
 
@@ -29,7 +30,7 @@ CENTRAL = documents.TrainDocument(
 class Playing:
     """The fake cloud and run of the demo."""
 
-    federation: edgetrain.client.federation.Federation
+    federation: edgetrain.sdk.federation.Federation
     process: object
     deployment: object
 
@@ -46,15 +47,15 @@ def playing(process, deployment, monkeypatch):
     def training(task, folder, log):
         central.append(task)
         try:
-            yield reference.CentralTraining(None, log)
+            yield central_baseline.CentralTraining(None, log)
         finally:
             process.events.append("central gone")
 
     monkeypatch.setattr("edgetrain.cli.cloud.LOCAL_PAUSE", 0.0)
-    monkeypatch.setattr(reference, "central_training", training)
-    monkeypatch.setattr(reference.CentralTraining, "result", lambda _self: CENTRAL)
+    monkeypatch.setattr(central_baseline, "central_training", training)
+    monkeypatch.setattr(central_baseline.CentralTraining, "result", lambda _self: CENTRAL)
     monkeypatch.setattr(building, "load_or_build", lambda task, model=None, **_: built(task, model))
-    monkeypatch.setattr(edgetrain.client.federation, "connect", lambda _connection: federation)
+    monkeypatch.setattr(edgetrain.sdk.federation, "connect", lambda _connection: federation)
     made = Playing(federation, process, deployment)
     made.with_accuracies(*CLIMBING)
     return made

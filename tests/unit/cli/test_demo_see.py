@@ -7,13 +7,14 @@ from types import SimpleNamespace
 import pytest
 from PIL import Image
 
-from edgetrain.cli import photographs, sharing
+from edgetrain.cli import sharing
 from edgetrain.cli.browser import _film
-from edgetrain.cli.commands import demo_see
-from edgetrain.cli.photographs import PHOTOGRAPHS
-from edgetrain.client.detecting import Reply
+from edgetrain.cli.demos import photographs
+from edgetrain.cli.demos import see as demo_see
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS
 from edgetrain.errors import DeploymentFailed
-from edgetrain.installation import extra_command
+from edgetrain.sdk.detecting import Reply
+from edgetrain.support.installation import extra_command
 
 LABELS = ["Person", "Cat", "Coffee cup"]
 
@@ -40,16 +41,16 @@ class Playing:
 def playing(process, deployment, monkeypatch):
     made = Playing(process, deployment)
     replaced = {
-        "edgetrain.client.federation.connect_registry": lambda _connection: None,
-        "edgetrain.client.pretrained.import_pretrained": lambda _registry: SimpleNamespace(source="npm:x", licence="A"),
-        "edgetrain.client.sign_in.connect_sign_in": lambda _connection: None,
-        "edgetrain.client.users.invite": lambda _s, name: SimpleNamespace(name=name, password="Made-up-1", web="w"),
-        "edgetrain.client.users.add_machine": lambda *_: None,
-        "edgetrain.client.tokens.fetch_token": lambda *_: "token",
-        "edgetrain.client.outputs.read_outputs": lambda _client: {"ApiUrl": "http://127.0.0.1:1/api"},
-        "edgetrain.client.detecting.http_send": lambda: made.send,
-        "edgetrain.cli.commands.demo_see.publish_site": lambda *_: SimpleNamespace(url="http://127.0.0.1:2"),
-        "edgetrain.cli.commands.demo_see.find_browser": lambda: None,
+        "edgetrain.sdk.federation.connect_registry": lambda _connection: None,
+        "edgetrain.sdk.pretrained.import_pretrained": lambda _registry: SimpleNamespace(source="npm:x", licence="A"),
+        "edgetrain.sdk.sign_in.connect_sign_in": lambda _connection: None,
+        "edgetrain.sdk.users.invite": lambda _s, name: SimpleNamespace(name=name, password="Made-up-1", web="w"),
+        "edgetrain.sdk.users.add_machine": lambda *_: None,
+        "edgetrain.sdk.tokens.fetch_token": lambda *_: "token",
+        "edgetrain.sdk.outputs.read_outputs": lambda _client: {"ApiUrl": "http://127.0.0.1:1/api"},
+        "edgetrain.sdk.detecting.http_send": lambda: made.send,
+        "edgetrain.cli.demos.see.publish_site": lambda *_: SimpleNamespace(url="http://127.0.0.1:2"),
+        "edgetrain.cli.demos.see.find_browser": lambda: None,
     }
     for name, fake in replaced.items():
         monkeypatch.setattr(name, fake)

@@ -10,11 +10,11 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.client import device_documents, outputs, publisher
-from edgetrain.client.model_documents import ModelVersion
 from edgetrain.contracts import Availability, CheckIn
-from edgetrain.devices.p256 import public_pem
-from edgetrain.edge import http, starting
+from edgetrain.device import http, starting
+from edgetrain.sdk import device_documents, outputs, publisher
+from edgetrain.sdk.model_documents import ModelVersion
+from edgetrain.support.p256 import public_pem
 from tests.unit.fakes.devices import API, Deployment, load
 from tests.unit.fakes.pictures import jpeg
 from tests.unit.fakes.programs import ToyProgram
@@ -27,9 +27,9 @@ def cloud(federation, monkeypatch, tmp_path) -> OpenDeployment:
     made = OpenDeployment()
     monkeypatch.setattr(publisher, "connect_publisher", lambda _connection: (made.publisher, made.devices))
     monkeypatch.setattr(outputs, "read_outputs", lambda _client: {"ApiUrl": API})
-    monkeypatch.setattr("edgetrain.client.connection.Connection.client", lambda _connection, _service: None)
+    monkeypatch.setattr("edgetrain.sdk.connection.Connection.client", lambda _connection, _service: None)
     monkeypatch.setattr(
-        "edgetrain.client.federation.connect", lambda _connection: replace(federation, models=made.versions)
+        "edgetrain.sdk.federation.connect", lambda _connection: replace(federation, models=made.versions)
     )
     monkeypatch.setattr(http, "UrllibHttp", lambda: made)
     monkeypatch.setattr(starting, "load_tested", load)

@@ -12,11 +12,11 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError, EndpointConnectionError
 
-from edgetrain.application import places
 from edgetrain.cli.doctor import account, machine
-from edgetrain.client import documents
-from edgetrain.client.outputs import STACKS
-from edgetrain.installation import extra_command
+from edgetrain.deployment import places
+from edgetrain.sdk import documents
+from edgetrain.sdk.outputs import STACKS
+from edgetrain.support.installation import extra_command
 
 REGION = "eu-central-1"
 TRAINING = {"QuotaName": "ml.m5.xlarge for training job usage", "Value": 15.0}

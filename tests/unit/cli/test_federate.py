@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from edgetrain.client import following, run_documents
-from edgetrain.client.data import Split, import_data
+from edgetrain.sdk import following, run_documents
+from edgetrain.sdk.data import Split, import_data
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.federation import PlayedRun, play
 

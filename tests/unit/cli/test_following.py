@@ -7,8 +7,8 @@ import pytest
 from rich.console import Console
 
 from edgetrain.cli import following
-from edgetrain.client.following import RunProgress, RunWatcher
-from edgetrain.client.runs import read_run
+from edgetrain.sdk.following import RunProgress, RunWatcher
+from edgetrain.sdk.runs import read_run
 from edgetrain.stores.starting import StartedRun
 from tests.unit.fakes.federation import PlayedRun, memory_federation
 

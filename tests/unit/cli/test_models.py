@@ -5,7 +5,7 @@ import json
 import pytest
 
 from edgetrain import keys
-from edgetrain.client import model_documents, pretrained
+from edgetrain.sdk import model_documents, pretrained
 from tests.unit.fakes.federation import play
 
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from edgetrain.client.privacy_documents import PrivacyDocument
-from edgetrain.client.run_documents import PrivacyPlan
 from edgetrain.contracts import RunShare
+from edgetrain.sdk.privacy_documents import PrivacyDocument
+from edgetrain.sdk.run_documents import PrivacyPlan
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain.client import removal
+from edgetrain.sdk import removal
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.client import run_documents
+from edgetrain.sdk import run_documents
 from tests.unit.fakes.federation import PlayedRun, play
 
 

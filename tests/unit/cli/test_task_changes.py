@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.archives import unpack
 from edgetrain.cli.own_tasks import prepare_job
-from edgetrain.client.federation import Federation
-from edgetrain.client.programs import current_program, use_program
 from edgetrain.contracts import ProgramPointer
 from edgetrain.errors import ExtraMissing, UsageError
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.programs import current_program, use_program
 from edgetrain.stores.current_task import find_job_archive, read_index, read_program
-from edgetrain.tasks import building
+from edgetrain.support.archives import unpack
+from edgetrain.tasks.compiler import building
 from tests.unit.cli.conftest import Outcome
 from tests.unit.fakes.federation import play
 from tests.unit.fakes.tasks import replace_builds, write_tables

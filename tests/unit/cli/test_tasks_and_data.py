@@ -11,11 +11,12 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys
-from edgetrain.client import documents
-from edgetrain.client.programs import current_program
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.errors import LayerNotSupported
-from edgetrain.tasks import building, own, short
+from edgetrain.sdk import documents
+from edgetrain.sdk.programs import current_program
+from edgetrain.tasks import model_file, own
+from edgetrain.tasks.compiler import building
 from edgetrain.tasks.digits import Digits
 from edgetrain.tasks.model_shapes import ModelShapes
 from tests.unit.fakes import leaf
@@ -125,7 +126,7 @@ def test_a_task_of_ones_own_by_its_file(edgetrain_, federation, flowers, tmp_pat
 
 def test_a_task_shows_the_size_of_an_update(edgetrain_, tmp_path, monkeypatch):
     monkeypatch.setattr(
-        short, "shapes_of", lambda build, source: ModelShapes((2,), (2,), "linear", sent=1500, frozen=70000)
+        model_file, "shapes_of", lambda build, source: ModelShapes((2,), (2,), "linear", sent=1500, frozen=70000)
     )
     file = tmp_path / "porch.py"
     file.write_text("def model():\n    return None\n")
@@ -145,7 +146,7 @@ def stones(tmp_path, monkeypatch):
     folder.mkdir()
     (tables / "a.csv").write_text("weight,size,sort\n" + "1,2,flint\n3,4,marble\n" * 5)
     monkeypatch.chdir(folder)
-    monkeypatch.setattr(short, "shapes_of", lambda build, source: ModelShapes((2,), (2,), "linear"))
+    monkeypatch.setattr(model_file, "shapes_of", lambda build, source: ModelShapes((2,), (2,), "linear"))
     return ("data", "import", "--task", "stones", "--csv", str(tables))
 
 
@@ -168,7 +169,7 @@ def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
 
 def test_folders_of_pictures_get_a_task(edgetrain_, federation, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(short, "shapes_of", lambda build, source: ModelShapes((64, 64, 3), (2,), "linear"))
+    monkeypatch.setattr(model_file, "shapes_of", lambda build, source: ModelShapes((64, 64, 3), (2,), "linear"))
     for client, label in product(("north", "south"), ("oak", "birch")):
         place = Path("leaves", client, label)
         place.mkdir(parents=True)
@@ -448,7 +449,7 @@ def test_simulate_prints_the_imports_notes_once(edgetrain_, tmp_path, monkeypatc
             on_round(SimpleNamespace(round=number))
         return SimpleNamespace(run={"rounds": 2})
 
-    monkeypatch.setitem(sys.modules, "edgetrain.simulation.simulate", SimpleNamespace(simulate=simulate))
+    monkeypatch.setitem(sys.modules, "edgetrain.sdk.simulation.simulate", SimpleNamespace(simulate=simulate))
     np.savez(tmp_path / "door.npz", x=np.zeros((10, 64)), y=np.arange(10))
     (tmp_path / "notes.pdf").touch()
     outcome = edgetrain_("simulate", "--task", "digits", "--npz", str(tmp_path), "--json")

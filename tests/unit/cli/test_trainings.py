@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain.client import documents
-from edgetrain.client.trainings import Trainings
+from edgetrain.sdk import documents
+from edgetrain.sdk.trainings import Trainings
 from edgetrain.stores.jobs import SageMakerJobs
 from tests.unit.fakes.federation import MemoryExecutions
 from tests.unit.reporting.reading_html import parse
@@ -20,7 +20,7 @@ def deployed(monkeypatch):
         stores, executions = trained.stores, MemoryExecutions()
         trainings = Trainings(stores.runs, executions, SimpleNamespace(), stores.data)
         monkeypatch.setattr("edgetrain.cli.commands.trainings.connection", lambda *_: None)
-        monkeypatch.setattr("edgetrain.client.trainings.connect_trainings", lambda _: trainings)
+        monkeypatch.setattr("edgetrain.sdk.trainings.connect_trainings", lambda _: trainings)
         found = SimpleNamespace(data=stores.data, runs=stores.runs, models=stores.models, executions=executions)
         monkeypatch.setattr("edgetrain.cli.commands.report.federation", lambda *_: found)
         cloud = SimpleNamespace(client=lambda _: None)

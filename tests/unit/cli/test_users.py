@@ -2,8 +2,8 @@
 
 import pytest
 
-from edgetrain.client import sign_in as client_sign_in
-from edgetrain.client import tokens, user_documents
+from edgetrain.sdk import sign_in as client_sign_in
+from edgetrain.sdk import tokens, user_documents
 from tests.unit.fakes.sign_in import FakeGateway, UserPoolCloud
 
 PASSWORD = "Correct-horse-1"

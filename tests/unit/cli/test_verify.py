@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain import keys
-from edgetrain.client import run_documents
+from edgetrain.sdk import run_documents
 from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
 
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-import edgetrain.client.federation
+import edgetrain.sdk.federation
 from edgetrain.cli.commands import up, web
-from edgetrain.client import outputs, pretrained
-from edgetrain.client.connection import Connection
-from edgetrain.client.documents import PublishedDocument
-from edgetrain.local import web_bundle
+from edgetrain.deployment import web_bundle
+from edgetrain.sdk import outputs, pretrained
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.documents import PublishedDocument
 from tests.unit.fakes.federation import memory_federation
 
 PUBLISHED = PublishedDocument(
@@ -85,10 +85,8 @@ def test_taking_it_off(edgetrain_, publisher):
 @pytest.mark.parametrize("is_there", [False, True])
 def test_the_first_detector_is_registered_if_there_is_none(monkeypatch, is_there):
     result, imported = [], []
-    monkeypatch.setattr(edgetrain.client.federation, "connect", lambda _cloud: memory_federation())
-    monkeypatch.setattr(
-        "edgetrain.client.models.list_models", lambda _federation, task: iter([task] if is_there else [])
-    )
+    monkeypatch.setattr(edgetrain.sdk.federation, "connect", lambda _cloud: memory_federation())
+    monkeypatch.setattr("edgetrain.sdk.models.list_models", lambda _federation, task: iter([task] if is_there else []))
 
     def bring(federation):
         imported.append(federation)

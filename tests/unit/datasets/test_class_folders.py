@@ -6,7 +6,7 @@ from PIL import Image
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.class_folders import ClassFolders
-from edgetrain.datasets.hold_out import HoldOut
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from tests.unit.fakes.tasks import edited
 

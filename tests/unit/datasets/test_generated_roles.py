@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from edgetrain.datasets.generated_roles import GeneratedRoles
-from edgetrain.datasets.hold_out import HoldOut
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import UsageError
 from edgetrain.tasks.plays import lines_of_role
 from edgetrain.tasks.registry import get_task

@@ -13,7 +13,7 @@ PROJECT = Path(__file__).parents[3]
 CHILD = """
 import dataclasses, re, sys
 from pathlib import Path
-from edgetrain.client.client_data import import_clients
+from edgetrain.sdk.client_data import import_clients
 from edgetrain.datasets.leaf import LeafSource
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.federation import memory_federation

@@ -7,9 +7,9 @@ import pytest
 
 from edgetrain.datasets.client_files import CsvSource, HoldOut
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.table_survey import Spread, survey_tables
+from edgetrain.datasets.tables.survey import Spread, survey_tables
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tasks import short
+from edgetrain.tasks import model_file
 from edgetrain.tasks.model_shapes import ModelShapes
 from edgetrain.tasks.registry import get_task
 
@@ -117,7 +117,7 @@ def test_the_proposed_file_is_a_task_that_reads_these_tables(folder, tmp_path, m
     place = folder(["length", "width", "sort of"], _rows(labels), _rows(labels[:4]))
     file = tmp_path / "mine.py"
     file.write_text(task_source(survey_tables(place, "sort of")))
-    monkeypatch.setattr(short, "shapes_of", lambda build, source: ModelShapes((2,), (answer,), "linear"))
+    monkeypatch.setattr(model_file, "shapes_of", lambda build, source: ModelShapes((2,), (answer,), "linear"))
     task = get_task(str(file))
     assert (task.name, task.kind) == ("mine", kind)
     parts = [*CsvSource(task, place, HoldOut())]

@@ -8,7 +8,7 @@ import pytest
 from edgetrain.detection.anchors import ssd_anchors
 from edgetrain.detection.detections import Detection, detections_of
 from edgetrain.errors import ModelDiverged
-from edgetrain.tasks.golden import SMALL
+from tools.golden import SMALL
 
 ANCHORS = ssd_anchors(SMALL.decoder.anchors, 20, 20)
 

@@ -21,18 +21,18 @@ from edgetrain.api.authorise_device import authorise_device
 from edgetrain.api.catalogue import Catalogue
 from edgetrain.api.enrol_device import enrol_device
 from edgetrain.api.get_device_model import get_device_model
-from edgetrain.client import devices as fleet
-from edgetrain.client.publisher import Publisher
-from edgetrain.client.rollouts import Rollouts
 from edgetrain.contracts import GoldenTest, Manifest
 from edgetrain.detection.detections import Detection
-from edgetrain.devices.p256 import new_key
-from edgetrain.edge.http import Answer
+from edgetrain.device.http import Answer
 from edgetrain.errors import ApiUnavailable, SelfTestFailed
-from edgetrain.functions.route_entry import Route, serve_authoriser, serve_route
-from edgetrain.measures import Measures
+from edgetrain.lambda_entry.route_entry import Route, serve_authoriser, serve_route
+from edgetrain.sdk import devices as fleet
+from edgetrain.sdk.publisher import Publisher
+from edgetrain.sdk.rollouts import Rollouts
 from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.rows import LedgerRows
+from edgetrain.support.p256 import new_key
+from edgetrain.support.telemetry import Measures
 from tests.unit.fakes.api import FakeContext, FakeVersions, detector
 from tests.unit.fakes.feedback import FakeFeedback
 

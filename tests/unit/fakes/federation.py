@@ -6,8 +6,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from edgetrain import keys
-from edgetrain.client.federation import Federation
-from edgetrain.client.outputs import Outputs
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -26,6 +24,8 @@ from edgetrain.contracts import (
     SpentPrivacy,
     UpdateEntry,
 )
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.outputs import Outputs
 from edgetrain.stores.base import write_record
 from edgetrain.stores.executions import Execution
 from tests.unit.fakes.stores import MemoryLedger, MemoryStore, MemoryTickets

@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from edgetrain.datasets.public import BCCD, PublicDataset, digest_of
-from edgetrain.reading.folders import files_below
+from edgetrain.text.folders import files_below
 from tests.unit.fakes.box_sets import voc, write_files
 
 FILES = {

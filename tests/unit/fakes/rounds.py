@@ -11,7 +11,7 @@ import numpy as np
 
 from edgetrain import limits
 from edgetrain.contracts import Heartbeat, NumberFormat, TaskFile, TaskSpec, Ticket, UpdateOffer, UpdateReply, Upload
-from edgetrain.edge.http import Answer
+from edgetrain.device.http import Answer
 from edgetrain.federated import weights
 from tests.unit.fakes.api import FakeContext
 from tests.unit.fakes.devices import Deployment

@@ -7,8 +7,8 @@ from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
 
-from edgetrain.client.sign_in import SignIn
 from edgetrain.contracts.scopes import SCOPES
+from edgetrain.sdk.sign_in import SignIn
 from localcloud.cognito import cognito_apis
 from localcloud.front import Front
 from localcloud.loopback import Loopback
@@ -124,7 +124,7 @@ class UserPoolCloud:
         )
 
     def urlopen(self, request: Any, timeout: float) -> _Read:
-        """Replaces `edgetrain.proxies.urlopen` with calls to the front."""
+        """Replaces `edgetrain.support.proxies.urlopen` with calls to the front."""
         import io
 
         assert timeout > 0

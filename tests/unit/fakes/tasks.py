@@ -8,9 +8,9 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import LayerNotSupported
-from edgetrain.tasks import building
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.built_programs import BuiltProgram, program_id_of, task_sha256
+from edgetrain.tasks.compiler import building
+from edgetrain.tasks.compiler.built_programs import BuiltProgram, program_id_of, task_sha256
 from edgetrain.tasks.starter import OwnTask
 
 LABELS = ("low", "middle", "high")

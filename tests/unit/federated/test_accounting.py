@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain.contracts import RunShare
-from edgetrain.federated.accounting import epsilon_of, noise_for
+from edgetrain.federated.privacy.accounting import epsilon_of, noise_for
 
 
 def share(noise, probability, rounds):

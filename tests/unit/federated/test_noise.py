@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from edgetrain.federated.noise import BLOCK, discrete_gaussian
+from edgetrain.federated.privacy.noise import BLOCK, discrete_gaussian
 
 SEED = b"of a test"
 COUNT = 4 * BLOCK

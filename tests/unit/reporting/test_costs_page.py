@@ -2,14 +2,14 @@
 
 import pytest
 
-from docs import costs
 from edgetrain.contracts import RunInput
 from edgetrain.reporting.costs import lines_of
+from tools import costs
 
 
 def test_the_page_has_the_current_table() -> None:
     page = costs.PAGE.read_text(encoding="utf-8")
-    assert costs.with_table(page) == page, "run: python -m docs.costs"
+    assert costs.with_table(page) == page, "run: python -m tools.costs"
 
 
 def test_the_columns_add_up_to_the_whole_run() -> None:

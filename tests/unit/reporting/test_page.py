@@ -7,8 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain import keys, prices
+from edgetrain import keys
 from edgetrain.contracts import FailRunRequest, Manifest, Refusal, WriteReportRequest
+from edgetrain.reporting import prices
 from edgetrain.reporting.comparison import comparison
 from edgetrain.reporting.costs import cost_of
 from edgetrain.reporting.facts import RunFacts

@@ -7,7 +7,6 @@ import numpy as np
 
 from edgetrain import keys
 from edgetrain.central.write_training_report import write_training_report
-from edgetrain.client.data import encode_examples, store_test
 from edgetrain.contracts import (
     ClientData,
     ClientSettings,
@@ -25,6 +24,7 @@ from edgetrain.contracts import (
     WriteTrainingReportRequest,
 )
 from edgetrain.rounds.shared import RoundStores
+from edgetrain.sdk.data import encode_examples, store_test
 from edgetrain.stores.jobs import JobUsage
 from tests.unit.fakes.stores import memory_stores
 

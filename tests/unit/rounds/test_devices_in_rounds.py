@@ -12,17 +12,17 @@ import pytest
 from edgetrain import keys
 from edgetrain.api.contributions import Rounds
 from edgetrain.contracts import Ticket
-from edgetrain.devices.p256 import new_key
-from edgetrain.edge.training import assignment_of
+from edgetrain.device.training import assignment_of
 from edgetrain.errors import QuorumNotReached, RequestRefused
 from edgetrain.federated import weights
-from edgetrain.masking.keeper import Keeper, MemoryAnswers
+from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.rounds.shared import RoundStores
+from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.ledger import DynamoLedger
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.tickets import DynamoTickets
-from edgetrain.verification.verify_run import verify_run
+from edgetrain.support.p256 import new_key
 from tests.unit.fakes.aws import fake_aws
 from tests.unit.fakes.contributions import (
     Bucket,

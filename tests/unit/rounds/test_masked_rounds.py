@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.devices.p256 import new_key
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import headers, weights
-from edgetrain.federated.noise import discrete_gaussian
-from edgetrain.federated.norm_limits import sigma_of
-from edgetrain.federated.private_sums import seed_of
-from edgetrain.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.verification.verify_run import verify_run
+from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
+from edgetrain.federated.privacy.noise import discrete_gaussian
+from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.privacy.private_sums import seed_of
+from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.support.p256 import new_key
 from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.unit.fakes.stores import BytesSource, memory_stores
 from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program

@@ -9,8 +9,8 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, Manifest, PublishModelRequest
 from edgetrain.federated import weights
 from edgetrain.rounds.publish_model import publish_model
+from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.base import read_record
-from edgetrain.verification.verify_run import verify_run
 from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
 

@@ -10,8 +10,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import PrivacyBudget, PublishModelRequest, ReservedRound
 from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent
-from edgetrain.federated.noise import discrete_gaussian
-from edgetrain.federated.private_sums import seed_of
+from edgetrain.federated.privacy.noise import discrete_gaussian
+from edgetrain.federated.privacy.private_sums import seed_of
 from edgetrain.federated.weights import decode
 from edgetrain.rounds.publish_model import publish_model
 from tests.unit.rounds.conftest import RUN, Federation

@@ -6,7 +6,7 @@ import pytest
 from edgetrain.contracts import ROBUST_RULES
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
-from edgetrain.verification.verify_run import verify_run
+from edgetrain.rounds.verification.verify_run import verify_run
 from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
 

@@ -17,7 +17,7 @@ from botocore.awsrequest import AWSResponse
 from pydantic import ValidationError
 
 from edgetrain.contracts import RoundRequest, SealedReply
-from edgetrain.functions.state_entry import AssumedClients, round_stores, serve_state
+from edgetrain.lambda_entry.state_entry import AssumedClients, round_stores, serve_state
 from edgetrain.stores.s3 import S3ObjectStore
 
 ROOT = Path(__file__).parents[3]

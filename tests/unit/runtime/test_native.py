@@ -16,8 +16,8 @@ from edgetrain.runtime import engines
 from edgetrain.runtime.native import layout, library, matrices
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.tasks import exporting, variables
-from edgetrain.tasks.losses import keras_loss_of
+from edgetrain.tasks.compiler import exporting, variables
+from edgetrain.tasks.compiler.losses import keras_loss_of
 from tests.unit.tasks.networks import BATCH, conv, described, row
 
 if library.load_library() is None:

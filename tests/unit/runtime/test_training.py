@@ -5,7 +5,7 @@ import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.errors import DataInvalid, TrainingFailed
-from edgetrain.tasks import variables
+from edgetrain.tasks.compiler import variables
 from tests.unit.tasks.networks import BATCH, tensorflow_step
 
 RATE = 0.05

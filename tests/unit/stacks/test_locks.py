@@ -10,7 +10,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name, parse_wheel_filename
 
-from stacks.targets import ARCHITECTURES, AWS_GLIBC, AWS_PYTHON, MACHINES
+from edgetrain.deployment.targets import ARCHITECTURES, AWS_GLIBC, AWS_PYTHON, MACHINES
 
 ROOT = Path(__file__).parents[3]
 LOCKS = sorted((ROOT / "requirements").glob("*.lock"))

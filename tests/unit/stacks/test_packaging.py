@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from stacks import uv
-from stacks.packaging import layers, wheels
-from stacks.packaging.archive import digest, unpacked_bytes, write_zip
-from stacks.packaging.layers import ACCOUNTING_PARTS, RUNTIME_PARTS, build_layers, slim
-from stacks.packaging.wheels import LayerBuildFailed, pip_install, uv_install
-from stacks.targets import Architecture, Target, aws_target, host_target
+from edgetrain.deployment import uv
+from edgetrain.deployment.packaging import layers, wheels
+from edgetrain.deployment.packaging.archive import digest, unpacked_bytes, write_zip
+from edgetrain.deployment.packaging.layers import ACCOUNTING_PARTS, RUNTIME_PARTS, build_layers, slim
+from edgetrain.deployment.packaging.wheels import LayerBuildFailed, pip_install, uv_install
+from edgetrain.deployment.targets import Architecture, Target, aws_target, host_target
+from stacks.project import PROJECT
 from tests.slow import slow_except
 
 AWS = aws_target("x86_64")
@@ -138,7 +139,7 @@ def test_the_installers_reason_is_ours(
 
 
 def test_a_layer_has_the_files_that_imports_need(installs: Installs, tmp_path: Path) -> None:
-    archives = build_layers(AWS, tmp_path)
+    archives = build_layers(AWS, PROJECT, tmp_path)
     assert "python/numpy/core.py" in names(archives.dependencies)
     assert not {"python/.lock", "python/bin/f2py", "python/numpy/tests/test_core.py"} & names(archives.dependencies)
     assert "python/ai_edge_litert/interpreter.py" in names(archives.runtime)
@@ -159,8 +160,8 @@ def test_licences_and_tags_stay() -> None:
 
 
 def test_a_cached_layer_is_not_built_again(installs: Installs, tmp_path: Path) -> None:
-    first = build_layers(AWS, tmp_path)
-    assert build_layers(AWS, tmp_path) == first
+    first = build_layers(AWS, PROJECT, tmp_path)
+    assert build_layers(AWS, PROJECT, tmp_path) == first
     assert len(installs.asked) == 5
 
 
@@ -169,26 +170,26 @@ def test_what_a_layer_is_made_from_is_its_key(
     installs: Installs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changed: str
 ) -> None:
     host = host_target()
-    before = {build_layers(AWS, tmp_path).dependencies, build_layers(host, tmp_path).dependencies}
+    before = {build_layers(AWS, PROJECT, tmp_path).dependencies, build_layers(host, PROJECT, tmp_path).dependencies}
     assert len(before) == 2
     if changed == "target":
-        after = build_layers(aws_target("arm64"), tmp_path)
+        after = build_layers(aws_target("arm64"), PROJECT, tmp_path)
         assert "python/edgetrain/runtime/native/libraries/engine-linux-arm64.so" in names(after.code)
     elif changed == "lock":
         lock = tmp_path / "layer-dependencies.lock"
         lock.write_text("numpy==3\n")
-        monkeypatch.setattr(layers, "lock_file", lambda _layer: lock)
-        after = build_layers(AWS, tmp_path)
+        monkeypatch.setattr(layers, "lock_file", lambda _application, _layer: lock)
+        after = build_layers(AWS, PROJECT, tmp_path)
     else:
         monkeypatch.setattr(layers.sysconfig, "get_platform", lambda: "linux-other")
-        after = build_layers(host, tmp_path)
+        after = build_layers(host, PROJECT, tmp_path)
     assert after.dependencies not in before
 
 
 def test_a_wheel_without_its_parts_is_refused(installs: Installs, tmp_path: Path) -> None:
     del installs.files["ai_edge_litert/interpreter.py"]
     with pytest.raises(LayerBuildFailed, match=r"layer-runtime\.lock: its wheels lack ai_edge_litert/interpreter\.py"):
-        build_layers(AWS, tmp_path)
+        build_layers(AWS, PROJECT, tmp_path)
     assert not list(tmp_path.glob("runtime-*")), "nothing half done is cached"
 
 
@@ -206,22 +207,21 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, s
         write(f"{module}.py", "")
     for package in layers.CODE_PACKAGES:
         write(f"{package}/__init__.py", "")
-    monkeypatch.setattr(layers, "PROJECT", root)
-    monkeypatch.setattr(layers, "lock_file", lambda _layer: Path(__file__))
+    monkeypatch.setattr(layers, "lock_file", lambda _application, _layer: Path(__file__))
     return write
 
 
 def test_the_code_layer_is_named_by_its_content(
     installs: Installs, project: Callable[[str, str], None], tmp_path: Path
 ) -> None:
-    first = build_layers(AWS, tmp_path).code
+    first = build_layers(AWS, tmp_path / "project", tmp_path).code
     project("tasks/digits.py", "import tensorflow")
     project("rounds/notes.txt", "no code")
-    assert build_layers(host_target(), tmp_path).code == first, (
+    assert build_layers(host_target(), tmp_path / "project", tmp_path).code == first, (
         "the same for every target; what stays behind is no part"
     )
     project("rounds/start_run.py", "")
-    second = build_layers(AWS, tmp_path).code
+    second = build_layers(AWS, tmp_path / "project", tmp_path).code
     assert second != first
     assert names(second) - names(first) == {"python/edgetrain/rounds/start_run.py"}
 
@@ -232,4 +232,4 @@ def test_a_missing_part_of_the_project_is_named(
     (tmp_path / "project" / "edgetrain" / "limits.py").unlink()
     (tmp_path / "project" / "edgetrain" / "stores" / "__init__.py").unlink()
     with pytest.raises(LayerBuildFailed, match="edgetrain lacks limits, stores: the functions import them"):
-        build_layers(AWS, tmp_path)
+        build_layers(AWS, tmp_path / "project", tmp_path)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from edgetrain.errors import UsageError
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 from stacks.settings import (
     KEYS,
     check_concurrency,

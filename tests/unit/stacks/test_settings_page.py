@@ -2,7 +2,7 @@
 
 import re
 
-from stacks.packaging.layers import PROJECT
+from stacks.project import PROJECT
 from stacks.settings import KEYS
 
 

@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
+from edgetrain.deployment.targets import AWS_GLIBC, NEWEST_MANYLINUX, aws_target, host_target, make_target
 from edgetrain.errors import UsageError
-from stacks.targets import AWS_GLIBC, NEWEST_MANYLINUX, aws_target, host_target, make_target
 
 HERE = host_target().architecture
 ELSEWHERE = "arm64" if HERE == "x86_64" else "x86_64"

@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 from botocore.stub import Stubber
 
 from edgetrain.errors import ObjectNotFound, TransientError
-from edgetrain.functions.lambda_runtime import PROMPT
+from edgetrain.lambda_entry.lambda_runtime import PROMPT
 from edgetrain.stores.base import StoredObject, Written
 from edgetrain.stores.s3 import S3ObjectStore
 from tests.unit.stores.requests import HERE, in_base64, put_request, sha, stream

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.tasks.building import BuiltProgram, build_program
+from edgetrain.tasks.compiler.building import BuiltProgram, build_program
 from edgetrain.tasks.registry import get_task
 
 

@@ -14,8 +14,8 @@ from keras import Model, Sequential, layers
 
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.runtime import signatures
-from edgetrain.tasks import converting, exporting, variables
-from edgetrain.tasks.differentiating.network import Differentiated
+from edgetrain.tasks.compiler import converting, exporting, variables
+from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.registry import get_task
 
 BATCH = 6

@@ -15,10 +15,10 @@ from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, TaskSpec, TensorSpec
 from edgetrain.errors import ExtraMissing, ProgramInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.installation import extra_command
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.tasks import building, built_programs, exporting, templates
-from edgetrain.tasks.building import BuiltProgram, build_program, default_cache, load_or_build
+from edgetrain.support.installation import extra_command
+from edgetrain.tasks.compiler import building, built_programs, exporting, templates
+from edgetrain.tasks.compiler.building import BuiltProgram, build_program, default_cache, load_or_build
 from edgetrain.tasks.registry import get_task
 from edgetrain.tasks.starter import OwnTask
 from tests.unit.tasks.test_centres import detector
@@ -150,8 +150,8 @@ def test_an_unknown_model_is_the_users_mistake(function):
 
 
 def test_without_tensorflow_the_message_says_what_to_install(monkeypatch):
-    monkeypatch.setitem(sys.modules, "edgetrain.tasks.exporting", None)
-    monkeypatch.delattr("edgetrain.tasks.exporting", raising=False)
+    monkeypatch.setitem(sys.modules, "edgetrain.tasks.compiler.exporting", None)
+    monkeypatch.delattr("edgetrain.tasks.compiler.exporting", raising=False)
     with pytest.raises(ExtraMissing, match=re.escape(extra_command("tasks"))):
         build_program(DIGITS)
 

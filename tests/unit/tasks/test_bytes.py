@@ -5,10 +5,10 @@ import hashlib
 import pytest
 
 from edgetrain import keys
-from edgetrain.tasks import exporting
-from edgetrain.tasks.building import task_spec
+from edgetrain.tasks.compiler import exporting
+from edgetrain.tasks.compiler.building import task_spec
+from edgetrain.tasks.compiler.variables import weight_specs
 from edgetrain.tasks.registry import get_task
-from edgetrain.tasks.variables import weight_specs
 
 #: SHA-256 of program.tflite and, without the positions of the frozen model's weights, of task.json.
 PROGRAMS = {

@@ -10,9 +10,9 @@ from keras import Input, Model, layers
 from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.detection.centres import OBJECT_SIZE
 from edgetrain.runtime import signatures
-from edgetrain.tasks import exporting, variables
-from edgetrain.tasks.losses import centres
-from edgetrain.tasks.lowering.centres import targets_of
+from edgetrain.tasks.compiler import exporting, variables
+from edgetrain.tasks.compiler.losses import centres
+from edgetrain.tasks.compiler.lowering.centres import targets_of
 from tests.unit.tasks.networks import Exported, conv, partitions
 
 BATCH, MOST, CLASSES, CELLS = 4, 3, 3, 4

@@ -7,8 +7,8 @@ import pytest
 from edgetrain.contracts import ClientSettings
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import draws_of
-from edgetrain.tasks.variables import program_variables
-from tests.unit.tasks.differentiating.layer_table import CLASSES, VECTOR, bounded
+from edgetrain.tasks.compiler.variables import program_variables
+from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, VECTOR, bounded
 from tests.unit.tasks.networks import exported_of
 
 RATE, STEPS, EXAMPLES = 0.5, 6, 16

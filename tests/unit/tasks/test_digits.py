@@ -11,8 +11,8 @@ from edgetrain.federated import weights
 from edgetrain.runtime.evaluation import evaluate
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks import digits
+from edgetrain.tasks.partition import dirichlet
 from edgetrain.tasks.registry import get_task, task_names
-from edgetrain.tasks.splits import dirichlet
 
 DIGITS = get_task("digits")
 

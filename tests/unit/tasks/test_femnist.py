@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.tasks.building import build_program
+from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 
 FEMNIST = get_task("femnist")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.tasks import golden
+from tools import golden
 
 FOLDER = Path(__file__).parents[3] / "web" / "tests" / "golden"
 #: Tolerances for models on different CPUs, and for everything else, which differs by the last bits of an exponential.
@@ -42,9 +42,9 @@ def same(there, expected, tolerance):
         for one, other in zip(there, expected, strict=True):
             same(one, other, tolerance)
     elif isinstance(expected, float):
-        assert there == pytest.approx(expected, abs=tolerance, rel=1e-12), "run: python -m edgetrain.tasks.golden"
+        assert there == pytest.approx(expected, abs=tolerance, rel=1e-12), "run: python -m tools.golden"
     else:
-        assert there == expected, "run: python -m edgetrain.tasks.golden web/tests/golden"
+        assert there == expected, "run: python -m tools.golden web/tests/golden"
 
 
 def test_the_writer_writes_them(tmp_path, vectors):

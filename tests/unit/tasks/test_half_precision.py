@@ -5,8 +5,8 @@ import pytest
 from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.tasks.converting import program_of, traced
-from edgetrain.tasks.half_precision import halved
+from edgetrain.tasks.compiler.converting import program_of, traced
+from edgetrain.tasks.compiler.half_precision import halved
 
 X = np.random.default_rng(0).standard_normal((1, 5, 5, 32)).astype(np.float32)
 KERNEL = np.random.default_rng(1).standard_normal((3, 3, 32, 32)).astype(np.float32)

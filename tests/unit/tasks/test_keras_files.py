@@ -9,7 +9,7 @@ from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import decode
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks import keras_files
-from edgetrain.tasks.building import load_or_build
+from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.digits import Digits
 from edgetrain.tasks.keras_files import keras_model, save_keras, save_onnx
 

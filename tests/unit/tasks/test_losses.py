@@ -15,11 +15,11 @@ from edgetrain.federated.weights import decode
 from edgetrain.runtime import signatures
 from edgetrain.runtime.evaluation import evaluate
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.tasks import exporting, variables
-from edgetrain.tasks.building import build_program, task_spec
 from edgetrain.tasks.calls import build_model
+from edgetrain.tasks.compiler import exporting, variables
+from edgetrain.tasks.compiler.building import build_program, task_spec
+from edgetrain.tasks.compiler.losses import KerasLoss
 from edgetrain.tasks.kinds import LOSSES
-from edgetrain.tasks.losses import KerasLoss
 from edgetrain.tasks.starter import OwnTask
 from tests.unit.tasks.networks import interpreter
 

@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
-from edgetrain.tasks.beginning import write_task
-from edgetrain.tasks.building import build_program, load_or_build
-from edgetrain.tasks.built_programs import task_sha256
 from edgetrain.tasks.calls import load_examples
+from edgetrain.tasks.compiler.building import build_program, load_or_build
+from edgetrain.tasks.compiler.built_programs import task_sha256
+from edgetrain.tasks.new_task import write_task
 from edgetrain.tasks.registry import get_task, name_of, task_names
 
 TASK = """
@@ -235,7 +235,7 @@ def test_an_entry_point_makes_its_task_known(plugin, file):
     [
         ("a_package_of_nobody:Task", "cannot be imported: ModuleNotFoundError"),
         ("edgetrain.tasks.starter:Nothing", "cannot be imported: AttributeError"),
-        ("edgetrain.tasks.splits:dirichlet", "is not a task: expected a class"),
+        ("edgetrain.tasks.partition:dirichlet", "is not a task: expected a class"),
         ("edgetrain.tasks.base:Task", "is not a task: expected a class"),
         ("edgetrain.tasks.starter:OwnTask", "the task's name is 'starter': expected the name of the entry point"),
     ],

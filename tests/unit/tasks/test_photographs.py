@@ -9,17 +9,17 @@ from ai_edge_litert.interpreter import Interpreter, OpResolverType
 from PIL import Image
 
 import edgetrain
-from docs.coins import write_set
 from edgetrain import keys
 from edgetrain.cli.data_options import DataOptions
 from edgetrain.contracts import DetectorSpec, TensorSpec
 from edgetrain.detection.pictures import resize
+from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.runtime.frozen import measure
 from edgetrain.tasks import backbones, mobilenet, objects
+from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.detection import Detection
-from edgetrain.tasks.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.registry import get_task
-from edgetrain.verification.verify_run import verify_run
+from tools.coins import write_set
 
 
 def test_the_backbone_computes_what_the_pretrained_detector_computes():

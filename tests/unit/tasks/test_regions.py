@@ -8,9 +8,9 @@ import tensorflow as tf
 
 from edgetrain.detection.centres import OBJECT_SIZE
 from edgetrain.runtime import signatures
-from edgetrain.tasks import exporting
-from edgetrain.tasks.losses import centres
-from edgetrain.tasks.lowering import regions
+from edgetrain.tasks.compiler import exporting
+from edgetrain.tasks.compiler.losses import centres
+from edgetrain.tasks.compiler.lowering import regions
 from tests.unit.tasks import test_centres
 from tests.unit.tasks.networks import Exported, partitions
 from tests.unit.tasks.test_centres import BATCH, CELLS, CLASSES, PICTURES, RATE, objects_of, plain_targets

@@ -7,7 +7,7 @@ import pytest
 from keras import Input, Sequential, layers
 
 from edgetrain.errors import TrainingJobInvalid
-from edgetrain.tasks.variables import program_weights, statistics_of
+from edgetrain.tasks.compiler.variables import program_weights, statistics_of
 from training_jobs.learner import Learner
 
 

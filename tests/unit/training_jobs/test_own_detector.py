@@ -5,17 +5,17 @@ import sys
 import numpy as np
 import pytest
 
-from docs.coins import write_set
 from edgetrain import keys
 from edgetrain.cli.data_options import DataOptions
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated import weights
 from edgetrain.runtime.features import Features
-from edgetrain.tasks.building import task_spec
-from edgetrain.tasks.built_programs import BuiltProgram
+from edgetrain.tasks.compiler.building import task_spec
+from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.digits import Digits
 from edgetrain.tasks.job_archive import job_archive
 from edgetrain.tasks.registry import get_task
+from tools.coins import write_set
 from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
 from training_jobs.local_channels import write_channels
@@ -94,7 +94,7 @@ def test_it_trains_with_its_own_defaults_and_computes_each_feature_once(own, mon
 
 
 def test_a_tuned_backbone_learns_slowly_and_fits_float16(own):
-    from edgetrain.tasks.exporting import seeded
+    from edgetrain.tasks.compiler.exporting import seeded
 
     own.configure(task="coins", epochs="2", tune_backbone="True")
     _, learned = trained(own)

@@ -1,4 +1,4 @@
-/** Secure aggregation (docs/secure_aggregation.md): converts an update to integers and masks them, like `edgetrain/masking/`. */
+/** Secure aggregation (docs/secure_aggregation.md): converts an update to integers and masks them, like `edgetrain/federated/masking/`. */
 
 import { toBase64 } from "../base64";
 import { type Fields, fields, number, text, Unexpected } from "../checks";

@@ -1,6 +1,6 @@
 /** Clips the updates of private runs and, if the round requires it, adds noise, before they leave this browser.
  *
- * It follows `edgetrain/federated/private_sums.py` and `noise.py`: discrete Gaussian noise (Canonne, Kamath and
+ * It follows `edgetrain/federated/privacy/private_sums.py` and `noise.py`: discrete Gaussian noise (Canonne, Kamath and
  * Steinke 2020). The noise is never drawn a second time, so it comes from the browser's own random numbers.
  */
 

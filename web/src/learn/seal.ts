@@ -1,5 +1,5 @@
 /** Encrypts a message for a public key with HPKE (RFC 9180) in base mode: P-256, HKDF-SHA256 and AES-128-GCM.
- * `edgetrain/masking/seeds.py` decrypts it.
+ * `edgetrain/federated/masking/seeds.py` decrypts it.
  */
 
 type Bytes = Uint8Array<ArrayBuffer>;

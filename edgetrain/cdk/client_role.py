@@ -1,0 +1,55 @@
+"""A role that a function assumes for one client at a time. The session's tags determine its rights.
+
+The function's own role has none of these rights. Neither has a session without the tags, because a policy variable without a
+value matches nothing.
+"""
+
+from typing import Final
+
+from aws_cdk import aws_iam as iam
+from constructs import Construct
+
+from edgetrain.cdk.access import Access
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.storage import Storage
+
+#: The session tags, as policy variables. Ids have no characters with a special meaning in patterns (edgetrain/keys.py).
+CLIENT: Final = "${aws:PrincipalTag/client}"
+RUN: Final = "${aws:PrincipalTag/run}"
+#: The role's variable in the function's environment.
+VARIABLE: Final = "CLIENT_ROLE_ARN"
+
+
+class ClientRole(Construct):
+    """A role that only one function's role can assume, and only with exactly these two tags."""
+
+    def __init__(
+        self, scope: Construct, construct_id: str, *, function: LeastPrivilegeFunction, access: Access, storage: Storage
+    ) -> None:
+        super().__init__(scope, construct_id)
+        self.role = iam.Role(
+            self,
+            "Role",
+            description=f"Edgetrain: what {function.name} may do in one client's name",
+            assumed_by=iam.ArnPrincipal(function.role.role_arn)
+            .with_session_tags()
+            .with_conditions(
+                {
+                    "StringLike": {"aws:RequestTag/client": "?*", "aws:RequestTag/run": "?*"},
+                    "ForAllValues:StringEquals": {"aws:TagKeys": ["client", "run"]},
+                }
+            ),
+            inline_policies={"Grants": iam.PolicyDocument(statements=access.statements(storage))},
+        )
+        access.acknowledge(self.role, storage)
+        # A separate policy, because the function's role and this one refer to each other.
+        policy = iam.Policy(
+            self,
+            "MayAssume",
+            roles=[function.role],
+            statements=[
+                iam.PolicyStatement(actions=["sts:AssumeRole", "sts:TagSession"], resources=[self.role.role_arn])
+            ],
+        )
+        function.function.add_environment(VARIABLE, self.role.role_arn)
+        function.function.node.add_dependency(policy)

@@ -1,0 +1,46 @@
+"""The only role that may read and write the secrets from which private runs derive their noise and their clients.
+
+RunsBucket refuses everybody else (`edgetrain.cdk.storage`), including administrators. Two functions assume the role, and people who verify
+a run. CloudTrail records each use.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from aws_cdk import aws_iam as iam
+from constructs import Construct
+
+from edgetrain.cdk.access import Access, Objects
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.storage import NOISE_ROLE_PATH, NOISE_SEEDS, Storage
+
+#: The role's variable in the functions' environment.
+VARIABLE: Final = "NOISE_ROLE_ARN"
+ACCESS: Final = Access(runs=Objects(reads=(NOISE_SEEDS,), writes=(NOISE_SEEDS,)))
+
+
+class NoiseRole(Construct):
+    """The role, which some functions may assume. Others in the account need that right from their own policies."""
+
+    def __init__(
+        self, scope: Construct, construct_id: str, *, functions: Sequence[LeastPrivilegeFunction], storage: Storage
+    ) -> None:
+        super().__init__(scope, construct_id)
+        self.role = iam.Role(
+            self,
+            "Role",
+            path=NOISE_ROLE_PATH,
+            description="Edgetrain: reads the secrets of private runs",
+            assumed_by=iam.AccountRootPrincipal(),
+            inline_policies={"Grants": iam.PolicyDocument(statements=ACCESS.statements(storage))},
+        )
+        ACCESS.acknowledge(self.role, storage)
+        for function in functions:
+            policy = iam.Policy(
+                self,
+                f"{function.name}MayAssume",
+                roles=[function.role],
+                statements=[iam.PolicyStatement(actions=["sts:AssumeRole"], resources=[self.role.role_arn])],
+            )
+            function.function.add_environment(VARIABLE, self.role.role_arn)
+            function.function.node.add_dependency(policy)

@@ -1,0 +1,249 @@
+"""The rounds of federated training: a function for each state with its grants, and the state machine."""
+
+from pathlib import Path
+from typing import Final
+
+from constructs import Construct
+
+from edgetrain import keys, limits
+from edgetrain.cdk.access import Access, Objects, Rows
+from edgetrain.cdk.client_role import CLIENT, ClientRole
+from edgetrain.cdk.client_role import RUN as RUN_OF_SESSION
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.least_privilege_function import folder_of
+from edgetrain.cdk.masked_rounds import MaskedRounds
+from edgetrain.cdk.noise_role import NoiseRole
+from edgetrain.cdk.state_functions import StateSpec, state_functions
+from edgetrain.cdk.storage import Storage
+from edgetrain.cdk.training_workflow import StateFunctions, TrainingWorkflow
+from edgetrain.deployment.packaging.layers import LayerArchives
+from edgetrain.deployment.targets import Target
+
+#: Lambda's CPU share is proportional to the memory. This much gives one whole vCPU.
+ONE_VCPU_MB: Final = limits.LAMBDA_VCPU_MB
+
+# RunsBucket, by kind of object (edgetrain/keys.py makes the keys).
+RUN: Final = "runs/*/run.json"
+GLOBALS: Final = "runs/*/globals/*.safetensors"
+INITIAL: Final = "runs/*/globals/00000.safetensors"
+COHORT: Final = "runs/*/rounds/*/cohort.json"
+PRIVACY: Final = "runs/*/rounds/*/privacy.json"
+BATCHES: Final = "runs/*/rounds/*/batches.json"
+UPDATES: Final = "runs/*/rounds/*/updates/*.safetensors"
+SEALED: Final = "runs/*/rounds/*/sealed.json"
+PARTIALS: Final = "runs/*/rounds/*/partials/*"
+STATE: Final = "runs/*/rounds/*/state/*.f64"
+CLOSED: Final = "runs/*/rounds/*/closed.json"
+EVALUATED: Final = "runs/*/rounds/*/evaluated.json"
+STATISTICS: Final = "runs/*/rounds/*/statistics.safetensors"
+REPORTS: Final = "runs/*/reports/*.html"
+# DataBucket.
+DATA_POINTER: Final = "datasets/*/current.json"
+DATA_INDEX: Final = "datasets/*/index.json"
+TEST_DATA: Final = "datasets/*/test.safetensors"
+VALIDATION_DATA: Final = "datasets/*/validation.safetensors"
+# The ledger, by kind of row.
+RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
+BUDGETS: Final = "PRIVACY"
+SEALS: Final = "RUN#*#ROUND#*"
+CLIENT_ROWS: Final = "RUN#*#CLIENT#*"
+VERSIONS: Final = "MODEL#*"
+OPEN_ROUNDS: Final = "OPEN#*"
+TICKETS: Final = "TICKETS#*"
+CHECK_INS: Final = "CHECK-INS#*"
+# ModelsBucket.
+PROGRAMS: Final = "programs/*"
+MODELS: Final = "models/*"
+STRATEGIES: Final = "strategies/*"
+BASE_VERSIONS: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.SPEC_FILE, keys.WEIGHTS_FILE))
+
+
+STATES: Final[dict[str, StateSpec]] = {
+    "StartRun": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_POINTER, DATA_INDEX)),
+            models=Objects(reads=(PROGRAMS, STRATEGIES, *BASE_VERSIONS)),
+            runs=Objects(reads=(RUN, INITIAL, EVALUATED), writes=(RUN, INITIAL)),
+            ledger=(RUN_ROWS, Rows(actions=("GetItem",), partitions=(BUDGETS,))),
+        ),
+    ),
+    "ReservePrivacy": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX,)),
+            runs=Objects(reads=(RUN, CLOSED, PRIVACY), writes=(PRIVACY,)),
+            ledger=(Rows(actions=("GetItem", "PutItem"), partitions=(BUDGETS,)),),
+        ),
+        # SciPy needs three seconds of a whole processor to load.
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=300,
+        counts_privacy=True,
+    ),
+    "SelectClients": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX,)),
+            runs=Objects(reads=(RUN, CLOSED, PRIVACY, COHORT, BATCHES), writes=(COHORT, BATCHES)),
+        ),
+    ),
+    "InviteDevices": StateSpec(
+        access=Access(
+            models=Objects(reads=(PROGRAMS,)),
+            runs=Objects(reads=(RUN, COHORT, GLOBALS, SEALED)),
+            ledger=(
+                Rows(actions=("Query",), partitions=(CHECK_INS,)),
+                Rows(actions=("GetItem", "PutItem", "UpdateItem"), partitions=(OPEN_ROUNDS,)),
+            ),
+        ),
+    ),
+    # It accesses data only on behalf of single clients: CLIENT_ROLES.
+    "TrainClient": StateSpec(
+        access=Access(),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        runs_models=True,
+    ),
+    "SealRound": StateSpec(
+        access=Access(
+            runs=Objects(reads=(RUN, COHORT, SEALED), reads_versions=(UPDATES,), writes=(SEALED,)),
+            ledger=(
+                Rows(actions=("PutItem",), partitions=(SEALS, CLIENT_ROWS)),
+                Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
+                Rows(actions=("Query",), partitions=(TICKETS,)),
+                Rows(actions=("UpdateItem",), partitions=(OPEN_ROUNDS,)),
+            ),
+        ),
+        timeout_seconds=300,
+    ),
+    "AggregateTile": StateSpec(
+        access=Access(
+            runs=Objects(
+                reads=(RUN, COHORT, SEALED, PARTIALS),
+                reads_versions=(UPDATES,),
+                writes=(PARTIALS,),
+                writes_parts=(PARTIALS,),
+            ),
+            models=Objects(reads=(PROGRAMS,)),
+            ledger=(Rows(actions=("PutItem",), partitions=(CLIENT_ROWS,)),),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+    "CloseRound": StateSpec(
+        access=Access(
+            runs=Objects(
+                reads=(RUN, COHORT, SEALED, PARTIALS, GLOBALS, STATE, CLOSED),
+                reads_versions=(PARTIALS, GLOBALS, STATE),
+                writes=(GLOBALS, STATE, CLOSED),
+                writes_parts=(GLOBALS, STATE),
+            ),
+            models=Objects(reads=(PROGRAMS, STRATEGIES)),
+            ledger=(Rows(actions=("GetItem", "PutItem"), partitions=(CHECK_INS,)),),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+    "EvaluateModel": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX, TEST_DATA, VALIDATION_DATA)),
+            models=Objects(reads=(PROGRAMS,)),
+            runs=Objects(reads=(RUN, GLOBALS, SEALED, CLOSED, EVALUATED, STATISTICS), writes=(EVALUATED, STATISTICS)),
+            ledger=(RUN_ROWS,),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+        runs_models=True,
+    ),
+    "PublishModel": StateSpec(
+        access=Access(
+            models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,)),
+            runs=Objects(reads=(RUN, GLOBALS, EVALUATED, STATISTICS)),
+            ledger=(RUN_ROWS, Rows(actions=("PutItem", "Query"), partitions=(VERSIONS,))),
+        ),
+        # The weights are in memory several times: as they were read, as arrays, and in the frozen model.
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=300,
+    ),
+    "FailRun": StateSpec(access=Access(ledger=(RUN_ROWS,))),
+    "WriteReport": StateSpec(
+        access=Access(
+            data=Objects(reads=(DATA_INDEX,)),
+            models=Objects(reads=(PROGRAMS,)),
+            runs=Objects(reads=(RUN, COHORT, SEALED, CLOSED, EVALUATED, REPORTS), writes=(REPORTS,)),
+            ledger=(
+                Rows(actions=("GetItem",), partitions=("RUNS",)),
+                Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
+                Rows(actions=("Query",), partitions=(TICKETS,)),
+            ),
+        ),
+        memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
+    ),
+}
+
+#: States whose functions need the secret of a private run (edgetrain/cdk/noise_role.py).
+READS_SEEDS: Final = ("ReservePrivacy", "CloseRound")
+
+#: State -> the name of the role that its function assumes for a client, and the rights of a session for that client.
+CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
+    "TrainClient": (
+        "ClientData",
+        Access(
+            data=Objects(reads=(f"datasets/*/clients/{CLIENT}.safetensors",)),
+            models=Objects(reads=(PROGRAMS,)),
+            runs=Objects(
+                reads=(
+                    f"runs/{RUN_OF_SESSION}/run.json",
+                    f"runs/{RUN_OF_SESSION}/rounds/*/cohort.json",
+                    f"runs/{RUN_OF_SESSION}/globals/*.safetensors",
+                    f"runs/{RUN_OF_SESSION}/rounds/*/updates/{CLIENT}.safetensors",
+                ),
+                writes=(f"runs/{RUN_OF_SESSION}/rounds/*/updates/{CLIENT}.safetensors",),
+            ),
+            ledger=(
+                Rows(actions=("GetItem", "PutItem"), partitions=(f"RUN#{RUN_OF_SESSION}#CLIENT#{CLIENT}",)),
+                # It only learns whether the round's partition has a seal, from a transaction that fails. It reads nothing.
+                Rows(actions=("ConditionCheckItem",), partitions=(f"RUN#{RUN_OF_SESSION}#ROUND#*",)),
+            ),
+        ),
+    ),
+    "EvaluateModel": (
+        "EvaluationData",
+        Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors",))),
+    ),
+}
+
+
+class Rounds(Construct):
+    """Functions, layers and the state machine `FederatedTraining`."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        storage: Storage,
+        target: Target,
+        archives: LayerArchives,
+        mask_keeper: str | None = None,
+        lambdas: Path,
+    ) -> None:
+        """Create the resources. `mask_keeper` is the ARN of the function that runs with secure aggregation call."""
+        super().__init__(scope, construct_id)
+        layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
+        self.functions = state_functions(self, STATES, target=target, layers=layers, storage=storage, lambdas=lambdas)
+        for state, (name, access) in CLIENT_ROLES.items():
+            ClientRole(self, name, function=self.functions[state], access=access, storage=storage)
+        noise = NoiseRole(self, "Noise", functions=[self.functions[state] for state in READS_SEEDS], storage=storage)
+        if mask_keeper is not None:
+            MaskedRounds(self, "Masks", keeper=mask_keeper, functions=self.functions, layers=layers, storage=storage)
+        functions = StateFunctions(**{folder_of(state): function for state, function in self.functions.items()})
+        workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
+        self.state_machine = workflow.state_machine
+        self.noise_role = noise.role
+
+    def outputs(self) -> dict[str, str]:
+        """Return the values by which commands find the state machine and the role for verifying private runs, by their outputs."""
+        return {
+            "StateMachineArn": self.state_machine.state_machine_arn,
+            "StateMachineName": self.state_machine.state_machine_name,
+            "NoiseRoleArn": self.noise_role.role_arn,
+        }

@@ -1,0 +1,76 @@
+"""The functions of a state machine's states: a specification for each, and the functions that are created from them."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import Duration
+from aws_cdk import aws_lambda as lambda_
+from constructs import Construct
+
+from edgetrain.cdk.access import Access
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.targets import Target
+
+SMALL_MB: Final = 512
+
+
+@dataclass(frozen=True, kw_only=True)
+class StateSpec:
+    """The needs of one state's function. A write-once put that finds an object also reads it, so it needs both permissions.
+
+    `environment` is added to the names of the stores.
+    """
+
+    access: Access
+    memory_mb: int = SMALL_MB
+    timeout_seconds: int = 60
+    runs_models: bool = False
+    counts_privacy: bool = False
+    environment: Mapping[str, str] = field(default_factory=dict)
+
+
+def state_functions(
+    scope: Construct,
+    states: Mapping[str, StateSpec],
+    *,
+    target: Target,
+    layers: Layers,
+    storage: Storage,
+    lambdas: Path,
+) -> dict[str, LeastPrivilegeFunction]:
+    """Create the functions, by state."""
+    # A name grants nothing: the function's role determines which of the stores it may use.
+    stores = {
+        "DATA_BUCKET": storage.data.bucket_name,
+        "RUNS_BUCKET": storage.runs.bucket_name,
+        "MODELS_BUCKET": storage.models.bucket_name,
+        "LEDGER_TABLE": storage.ledger.table_name,
+    }
+    accounting = layers.with_another("accounting") if any(spec.counts_privacy for spec in states.values()) else ()
+
+    def layers_of(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
+        if spec.counts_privacy:
+            return accounting
+        return layers.with_extra if spec.runs_models else layers.plain
+
+    return {
+        state: LeastPrivilegeFunction(
+            scope,
+            f"{state}Function",
+            kind="state",
+            name=state,
+            target=target,
+            layers=layers_of(spec),
+            access=spec.access,
+            storage=storage,
+            environment={**stores, **spec.environment},
+            memory_mb=spec.memory_mb,
+            timeout=Duration.seconds(spec.timeout_seconds),
+            lambdas=lambdas,
+        )
+        for state, spec in states.items()
+    }

@@ -1,0 +1,192 @@
+"""The resources that outlive all others: data, runs, models and the ledger. They are retained even if their stack is deleted."""
+
+from dataclasses import dataclass
+from typing import Any, Final
+
+from aws_cdk import Duration, RemovalPolicy, Stack
+from aws_cdk import aws_dynamodb as dynamodb
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_kms as kms
+from aws_cdk import aws_s3 as s3
+from constructs import Construct
+
+from edgetrain import keys
+from edgetrain.cdk.nag import acknowledge
+
+#: The attribute with the expiry time of temporary rows, such as enrolment codes and used tokens.
+EXPIRES: Final = "expires_at"
+#: Incomplete multipart uploads cost money until they are aborted.
+ABANDONED_UPLOAD: Final = Duration.days(1)
+#: RunsBucket's rounds are read during a run, and afterwards only if somebody recomputes them.
+COLD_AFTER: Final = Duration.days(30)
+#: Lifetime of pictures that were sent for detection. Their senders can refer to them during this time.
+INCOMING_FOR: Final = Duration.days(1)
+#: Lifetime of training jobs' output. The resulting models are stored as versions.
+JOBS_FOR: Final = Duration.days(30)
+#: Non-current versions of write-once objects were replaced by an administrator. The sealed round may refer to them.
+NONCURRENT_FOR: Final = Duration.days(90)
+
+#: The secrets of private runs, and the path of the only role with access to them (edgetrain/cdk/noise_role.py).
+NOISE_SEEDS: Final = "runs/*/noise/seed"
+NOISE_ROLE_PATH: Final = "/edgetrain-noise/"
+
+#: The web app downloads models by presigned URLs, from an origin that is created after this stack. All origins are allowed: the URL is
+#: the authorisation, it is only given to signed-in users, and CORS adds nothing to it (no cookies; without the URL the answer is 403).
+READ_BY_PAGES: Final[dict[str, Any]] = {
+    "allowed_methods": [s3.HttpMethods.GET, s3.HttpMethods.HEAD],
+    "allowed_origins": ["*"],
+    "allowed_headers": ["*"],
+    "exposed_headers": ["ETag", "Content-Length", "Content-Range", "x-amz-checksum-sha256"],
+    "max_age": int(Duration.hours(1).to_seconds()),
+}
+
+#: Browsers that train upload their updates by presigned URLs as well.
+UPDATED_BY_PAGES: Final = {**READ_BY_PAGES, "allowed_methods": [*READ_BY_PAGES["allowed_methods"], s3.HttpMethods.PUT]}
+
+NO_ACCESS_LOGS: Final = (
+    "the bucket is private, and only this application's roles and administrators write to it. S3 access logs would "
+    "need a fourth bucket that grows forever. If you need an audit trail, enable CloudTrail's data events for the "
+    "account."
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Storage:
+    """The interface for stacks that use the data."""
+
+    data: s3.IBucket
+    runs: s3.IBucket
+    models: s3.IBucket
+    ledger: dynamodb.ITable
+    #: The customer-managed key, if the application was deployed with one. It encrypts everything that contains data or logs.
+    key: kms.IKey | None = None
+
+    def outputs(self) -> dict[str, str]:
+        """Return the names by which commands find the stores, by their outputs."""
+        return {
+            "DataBucket": self.data.bucket_name,
+            "RunsBucket": self.runs.bucket_name,
+            "ModelsBucket": self.models.bucket_name,
+            "LedgerTable": self.ledger.table_name,
+        }
+
+
+class Stores(Construct):
+    """DataBucket, RunsBucket, ModelsBucket and LedgerTable, encrypted with `key` if there is one. `data` replaces DataBucket."""
+
+    def __init__(
+        self, scope: Construct, construct_id: str, *, key: kms.IKey | None = None, data: s3.IBucket | None = None
+    ) -> None:
+        super().__init__(scope, construct_id)
+        self._key = key
+        data = data or self._bucket(
+            "DataBucket",
+            rules=(s3.LifecycleRule(id="IncomingPictures", prefix=keys.INCOMING_PREFIX, expiration=INCOMING_FOR),),
+        )
+        runs = self._runs_bucket()
+        models = self._bucket(
+            "ModelsBucket", rules=(s3.LifecycleRule(id="TrainingJobs", prefix=keys.JOBS_PREFIX, expiration=JOBS_FOR),)
+        )
+        models.add_cors_rule(**READ_BY_PAGES)
+        ledger = dynamodb.Table(
+            self,
+            "LedgerTable",
+            partition_key=dynamodb.Attribute(name="PK", type=dynamodb.AttributeType.STRING),
+            sort_key=dynamodb.Attribute(name="SK", type=dynamodb.AttributeType.STRING),
+            billing_mode=dynamodb.BillingMode.PAY_PER_REQUEST,
+            encryption=dynamodb.TableEncryption.CUSTOMER_MANAGED if self._key else None,
+            encryption_key=self._key,
+            point_in_time_recovery_specification=dynamodb.PointInTimeRecoverySpecification(
+                point_in_time_recovery_enabled=True
+            ),
+            time_to_live_attribute=EXPIRES,
+            removal_policy=RemovalPolicy.RETAIN,
+        )
+        self.storage = Storage(data=data, runs=runs, models=models, ledger=ledger, key=key)
+
+    def _bucket(
+        self, construct_id: str, *, versioned: bool = False, rules: tuple[s3.LifecycleRule, ...] = ()
+    ) -> s3.Bucket:
+        """Create a bucket with the common settings: private, encrypted, TLS only, retained."""
+        abandoned = s3.LifecycleRule(id="AbandonedUploads", abort_incomplete_multipart_upload_after=ABANDONED_UPLOAD)
+        bucket = s3.Bucket(
+            self,
+            construct_id,
+            block_public_access=s3.BlockPublicAccess.BLOCK_ALL,
+            encryption=s3.BucketEncryption.KMS if self._key else s3.BucketEncryption.S3_MANAGED,
+            encryption_key=self._key,
+            bucket_key_enabled=True if self._key else None,
+            enforce_ssl=True,
+            minimum_tls_version=1.2,
+            object_ownership=s3.ObjectOwnership.BUCKET_OWNER_ENFORCED,
+            versioned=versioned,
+            lifecycle_rules=[abandoned, *rules],
+            removal_policy=RemovalPolicy.RETAIN,
+        )
+        acknowledge(bucket, {"AwsSolutions-S1": NO_ACCESS_LOGS})
+        return bucket
+
+    def _runs_bucket(self) -> s3.Bucket:
+        """Create a versioned write-once bucket.
+
+        Life cycle: S3 selects objects by prefix, tag or size, and a round's intermediate results (updates, partial sums) are below
+        `runs/<run>/rounds/<round>/`, where no prefix distinguishes them from its records. They are not deleted, so that published
+        rounds can be recomputed. But they become cheaper: after 30 days without access S3 moves them to colder tiers,
+        and back when they are read.
+        """
+        bucket = self._bucket(
+            "RunsBucket",
+            versioned=True,
+            rules=(
+                s3.LifecycleRule(
+                    id="ColdRuns",
+                    prefix="runs/",
+                    transitions=[
+                        s3.Transition(storage_class=s3.StorageClass.INTELLIGENT_TIERING, transition_after=COLD_AFTER)
+                    ],
+                ),
+                s3.LifecycleRule(
+                    id="NoncurrentVersions",
+                    noncurrent_version_expiration=NONCURRENT_FOR,
+                    expired_object_delete_marker=True,
+                ),
+            ),
+        )
+        bucket.add_cors_rule(**UPDATED_BY_PAGES)
+        bucket.add_to_resource_policy(write_once(bucket))
+        bucket.add_to_resource_policy(hidden_seeds(bucket))
+        return bucket
+
+
+def write_once(bucket: s3.IBucket) -> iam.PolicyStatement:
+    """Refuse to store objects without `If-None-Match`.
+
+    The parts of a multipart upload do not have the header: they create no object (`s3:ObjectCreationOperation` is
+    false for them), and the request that completes the upload has it. A copy creates an object and needs it, too.
+    See "Enforce conditional writes on Amazon S3 buckets" in the S3 user guide.
+    """
+    return iam.PolicyStatement(
+        sid="WriteOnce",
+        effect=iam.Effect.DENY,
+        principals=[iam.AnyPrincipal()],
+        actions=["s3:PutObject"],
+        resources=[bucket.arn_for_objects("*")],
+        conditions={"Null": {"s3:if-none-match": "true"}, "Bool": {"s3:ObjectCreationOperation": "true"}},
+    )
+
+
+def hidden_seeds(bucket: s3.Bucket) -> iam.PolicyStatement:
+    """Refuse access to the secrets of private runs, except for the role that was created for it.
+
+    That role belongs to another stack, which is deployed later, so it is identified by its path.
+    """
+    stack = Stack.of(bucket)
+    role = stack.format_arn(service="iam", region="", resource="role", resource_name=f"{NOISE_ROLE_PATH.strip('/')}/*")
+    return iam.PolicyStatement(
+        sid="HiddenSeeds",
+        effect=iam.Effect.DENY,
+        principals=[iam.AnyPrincipal()],
+        actions=["s3:GetObject", "s3:GetObjectVersion", "s3:PutObject"],
+        resources=[bucket.arn_for_objects(NOISE_SEEDS)],
+        conditions={"ArnNotLike": {"aws:PrincipalArn": role}},
+    )

@@ -1,0 +1,326 @@
+"""The state machine `FederatedTraining`: the rounds of a run (docs/architecture.md, "A round, with its objects").
+
+Only ids, keys, counts and metrics are passed from state to state. A task passes on its function's reply. Each state lists the fields of
+its request, because contracts refuse unknown fields.
+"""
+
+from dataclasses import dataclass
+from typing import Final, cast
+
+from aws_cdk import ArnFormat, Aws, Stack
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_stepfunctions as sfn
+from aws_cdk import aws_stepfunctions_tasks as tasks
+from constructs import Construct
+
+from edgetrain import limits
+from edgetrain.cdk.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, Access, Objects, without_resource
+from edgetrain.cdk.delivered_logs import delivered_logs
+from edgetrain.cdk.invocation import invoke, payload
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.nag import acknowledge_resources
+from edgetrain.cdk.retries import TRANSIENT, TRIES_OF_HANDING_OVER, TRIES_OF_TRAINING
+from edgetrain.cdk.storage import Storage
+from edgetrain.contracts import STARTED_BY
+
+#: In addition to its tasks, the state machine reads the items of TrainClients.
+ITEMS: Final = Access(runs=Objects(reads=("runs/*/rounds/*/batches.json",), tells_missing=False))
+#: The rule that tells Step Functions about the end of a nested execution. AWS manages it, and defines its name.
+WAITING_RULE: Final = "StepFunctionsGetEventsForStepFunctionsExecutionRule"
+ROUND: Final = {"run_id": "$.run_id", "round": "$.round"}
+
+
+@dataclass(frozen=True, kw_only=True)
+class StateFunctions:
+    """The function of each state that calls one."""
+
+    start_run: LeastPrivilegeFunction
+    reserve_privacy: LeastPrivilegeFunction
+    select_clients: LeastPrivilegeFunction
+    invite_devices: LeastPrivilegeFunction
+    train_client: LeastPrivilegeFunction
+    seal_round: LeastPrivilegeFunction
+    aggregate_tile: LeastPrivilegeFunction
+    close_round: LeastPrivilegeFunction
+    evaluate_model: LeastPrivilegeFunction
+    publish_model: LeastPrivilegeFunction
+    fail_run: LeastPrivilegeFunction
+    write_report: LeastPrivilegeFunction
+
+    def all(self) -> tuple[LeastPrivilegeFunction, ...]:
+        """Return the functions in the order of a run."""
+        return tuple(vars(self).values())
+
+
+class TrainingWorkflow(Construct):
+    """The state machine, its role and its log group."""
+
+    def __init__(self, scope: Construct, construct_id: str, *, functions: StateFunctions, storage: Storage) -> None:
+        super().__init__(scope, construct_id)
+        self._functions = functions
+        self._storage = storage
+        log_group = delivered_logs(self, "Logs", service="states", key=storage.key)
+        role = self._role()
+        self.state_machine = sfn.StateMachine(
+            self,
+            "FederatedTraining",
+            comment="Rounds of federated training: select, train, seal, aggregate, close, evaluate; then publish.",
+            definition_body=sfn.DefinitionBody.from_chainable(self._definition()),
+            role=role.without_policy_updates(),
+            tracing_enabled=True,
+            # Input and output are not logged: a run's records are in RunsBucket and in the ledger.
+            logs=sfn.LogOptions(destination=log_group, level=sfn.LogLevel.ALL, include_execution_data=False),
+        )
+        self._allow_executions(role)
+
+    # --- the definition
+
+    def _definition(self) -> sfn.IChainable:
+        functions = self._functions
+        start = invoke(self, "StartRun", functions.start_run, START)
+        more = sfn.Choice(self, "MoreRounds?")
+        select = invoke(
+            self, "SelectClients", functions.select_clients, {"run_id": "$.run_id", "round": "$.next_round"}
+        )
+        reserve = invoke(
+            self,
+            "ReservePrivacy",
+            functions.reserve_privacy,
+            {"run_id": "$.run_id", "round": "$.next_round"},
+            keeps_reply=False,
+        )
+        train = self._train_cohort()
+        seal = invoke(self, "SealRound", functions.seal_round, ROUND)
+        aggregate = self._aggregate_updates()
+        close = invoke(self, "CloseRound", functions.close_round, ROUND, keeps_reply=False)
+        evaluate = invoke(self, "EvaluateModel", functions.evaluate_model, ROUND)
+        hand_over = self._hand_over()
+        publish = invoke(self, "PublishModel", functions.publish_model, {"run_id": "$.run_id"})
+        report = self._write_report()
+        fail = self._fail_run(report)
+        for state in (start, reserve, select, train, seal, aggregate, close, evaluate, publish):
+            state.add_catch(fail, errors=[sfn.Errors.ALL])
+        hand_over.add_catch(fail, errors=[sfn.Errors.ALL])
+        select.next(train).next(seal).next(aggregate).next(close).next(evaluate).next(more)
+        has_more = sfn.Condition.boolean_equals("$.more_rounds", True)
+        here = sfn.Condition.boolean_equals("$.hand_over", False)
+        more.when(sfn.Condition.and_(has_more, here, sfn.Condition.is_present("$.is_private")), reserve.next(select))
+        more.when(sfn.Condition.and_(has_more, here), select)
+        part_done = sfn.Succeed(self, "PartDone", comment="The execution that handed over the run continues here.")
+        more.when(sfn.Condition.is_present(f"$$.Execution.Input.{STARTED_BY}"), part_done)
+        more.when(has_more, hand_over.next(more))
+        more.otherwise(publish.next(report))
+        return start.next(more)
+
+    def _train_cohort(self) -> sfn.Parallel:
+        """Train the functions' clients while devices train."""
+        both = sfn.Parallel(self, "TrainCohort", result_path=sfn.JsonPath.DISCARD)
+        return both.branch(self._train_clients()).branch(self._wait_for_devices())
+
+    def _wait_for_devices(self) -> sfn.Choice:
+        """Wait until enough devices have sent their updates, their time is over, or none was seen for half of it. All three are successes.
+        The holder of the task's token reports them (`edgetrain.api.add_update`).
+        """
+        invite = tasks.LambdaInvoke(
+            self,
+            "InviteDevices",
+            lambda_function=self._functions.invite_devices.function,
+            integration_pattern=sfn.IntegrationPattern.WAIT_FOR_TASK_TOKEN,
+            payload=sfn.TaskInput.from_object({**payload(ROUND), "task_token": sfn.JsonPath.task_token}),
+            retry_on_service_exceptions=False,
+            task_timeout=sfn.Timeout.at("$.device_wait_seconds"),
+            heartbeat_timeout=sfn.Timeout.at("$.device_silence_seconds"),
+        )
+        for retry in TRANSIENT:
+            invite.add_retry(**retry.retry_props())
+        done = sfn.Pass(self, "DevicesDone", comment="SealRound decides whether there are enough updates.")
+        invite.add_catch(done, errors=[sfn.Errors.ALL])
+        wanted = sfn.Choice(self, "DevicesWanted?")
+        return wanted.when(sfn.Condition.number_greater_than("$.devices", 0), invite.next(done)).otherwise(done)
+
+    def _train_clients(self) -> sfn.DistributedMap:
+        """Train batches of clients concurrently. Items neither fail nor have results: receipts and refusals are in the ledger."""
+        train = invoke(
+            self,
+            "TrainClient",
+            self._functions.train_client,
+            {**ROUND, "batch": "$.batch", "deadline": "$.deadline", "attempt": "$$.State.RetryCount"},
+            timeout=sfn.Timeout.at("$.timeout_seconds"),
+            tries=TRIES_OF_TRAINING,
+        )
+        done = sfn.Pass(
+            self,
+            "BatchDone",
+            comment="An empty output: those of 10,000 items must fit into 256 KB.",
+            result=sfn.Result.from_object({}),
+        )
+        train.add_catch(done, errors=[sfn.Errors.ALL])
+        every_batch = sfn.DistributedMap(
+            self,
+            "TrainClients",
+            comment="A round's quorum is decided by SealRound, so the map itself tolerates every failure.",
+            label="TrainClients",
+            map_execution_type=sfn.StateMachineType.STANDARD,
+            item_reader=sfn.S3JsonItemReader(bucket=self._storage.runs, key=sfn.JsonPath.string_at("$.batches_key")),
+            item_selector=payload(
+                {
+                    **ROUND,
+                    "batch": "$$.Map.Item.Value",
+                    "deadline": "$.deadline",
+                    "timeout_seconds": "$.timeout_seconds",
+                }
+            ),
+            max_concurrency_path="$.max_concurrency",
+            tolerated_failure_percentage=100,
+            result_path=sfn.JsonPath.DISCARD,
+        )
+        every_batch.item_processor(train.next(done))
+        return every_batch
+
+    def _aggregate_updates(self) -> sfn.Map:
+        """Sum the few tiles. Their results are in RunsBucket."""
+        every_tile = sfn.Map(
+            self,
+            "AggregateUpdates",
+            items_path="$.tiles",
+            item_selector=payload({**ROUND, "tile": "$$.Map.Item.Value"}),
+            max_concurrency=limits.INLINE_MAP_CONCURRENCY,
+            result_path=sfn.JsonPath.DISCARD,
+        )
+        tile = invoke(self, "AggregateTile", self._functions.aggregate_tile, {**ROUND, "tile": "$.tile"})
+        every_tile.item_processor(tile)
+        return every_tile
+
+    def _hand_over(self) -> sfn.CustomState:
+        """Let a new execution play the next rounds, and pass on the run's position afterwards. So no history becomes too long, and the
+        first execution's status is the run's (docs/adr/0015).
+
+        The state machine reads its own ARN from the context, because a reference to itself would be circular. This is a `CustomState`,
+        because the CDK's own task requires a state machine that already exists.
+        """
+        state = sfn.CustomState(
+            self,
+            "HandOver",
+            state_json={
+                "Type": "Task",
+                "Resource": f"arn:{Aws.PARTITION}:states:::states:startExecution.sync:2",
+                "Parameters": {
+                    "StateMachineArn.$": "$$.StateMachine.Id",
+                    "Input": {"run_id.$": "$.run_id", f"{STARTED_BY}.$": "$$.Execution.Id"},
+                },
+                "OutputPath": "$.Output",
+            },
+        )
+        for retry in TRIES_OF_HANDING_OVER:
+            state.add_retry(**retry.retry_props())
+        return state
+
+    def _write_report(self) -> sfn.Chain:
+        """Write the report. If that fails, the execution ends as it would have ended without it: with the version or with the error."""
+        write = invoke(self, "WriteReport", self._functions.write_report, REPORT, keeps_reply=False)
+        published = sfn.Choice(self, "Published?")
+        write.add_catch(published, errors=[sfn.Errors.ALL], result_path=sfn.JsonPath.DISCARD)
+        published.when(sfn.Condition.is_present("$.manifest_key"), sfn.Succeed(self, "RunSucceeded"))
+        published.otherwise(sfn.Fail(self, "RunFailed", error_path="$.error", cause_path="$.cause"))
+        return write.next(published)
+
+    def _fail_run(self, report: sfn.IChainable) -> tasks.LambdaInvoke:
+        """Record the error, write the report, and end FAILED with one error and one message. If even recording fails, use the error
+        that was caught.
+        """
+        record = invoke(self, "FailRun", self._functions.fail_run, FAIL)
+        record.next(report)
+        unrecorded = sfn.Fail(
+            self,
+            "RunFailedUnrecorded",
+            comment="FailRun also failed: the ledger still has the status RUNNING.",
+            error_path="$.Error",
+            cause_path="$.Cause",
+        )
+        record.add_catch(unrecorded, errors=[sfn.Errors.ALL], result_path="$.unrecorded")
+        return record
+
+    # --- the role
+
+    def _role(self) -> iam.Role:
+        role = iam.Role(
+            self,
+            "Role",
+            assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
+            inline_policies={
+                "Grants": iam.PolicyDocument(
+                    statements=[
+                        iam.PolicyStatement(
+                            actions=["lambda:InvokeFunction"],
+                            resources=[function.function.function_arn for function in self._functions.all()],
+                        ),
+                        *ITEMS.statements(self._storage),
+                        # Part of the role itself: a state machine that waits for executions cannot be created without these rights.
+                        iam.PolicyStatement(
+                            actions=["events:PutTargets", "events:PutRule", "events:DescribeRule"],
+                            resources=[
+                                Stack.of(self).format_arn(service="events", resource="rule", resource_name=WAITING_RULE)
+                            ],
+                        ),
+                        without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
+                    ]
+                )
+            },
+        )
+        ITEMS.acknowledge(role, self._storage)
+        acknowledge_resources(role, ["*"], NO_RESOURCE)
+        return role
+
+    def _allow_executions(self, role: iam.Role) -> None:
+        """Grant the rights on the state machine's own executions: a Distributed Map starts its items as such, and HandOver starts another
+        one and waits for it.
+
+        The state machine does not depend on this separate policy, because the two refer to each other.
+        """
+        machine = self.state_machine
+        # The CDK prepares its own policy for the role, which it cannot update. That policy would also allow redriving.
+        machine.node.try_remove_child("DistributedMapPolicy")
+        executions = machine.stack.format_arn(
+            service="states",
+            resource="execution",
+            resource_name=f"{machine.state_machine_name}:*",
+            arn_format=ArnFormat.COLON_RESOURCE_NAME,
+        )
+        policy = iam.Policy(
+            self,
+            "Executions",
+            roles=[role],
+            statements=[
+                iam.PolicyStatement(actions=["states:StartExecution"], resources=[machine.state_machine_arn]),
+                iam.PolicyStatement(
+                    actions=["states:DescribeExecution", "states:StopExecution"], resources=[executions]
+                ),
+            ],
+        )
+        # A round that needs no more devices does not wait.
+        iam.Policy(
+            self,
+            "Answers",
+            roles=[self._functions.invite_devices.role],
+            statements=[iam.PolicyStatement(actions=["states:SendTaskSuccess"], resources=[machine.state_machine_arn])],
+        )
+        logical_id = machine.stack.get_logical_id(cast("sfn.CfnStateMachine", machine.node.default_child))
+        acknowledge_resources(
+            policy,
+            [f"arn:<AWS::Partition>:states:<AWS::Region>:<AWS::AccountId>:execution:<{logical_id}.Name>:*"],
+            "an execution's name is generated when it starts",
+        )
+
+
+START: Final = {
+    "execution_arn": "$$.Execution.Id",
+    "execution_name": "$$.Execution.Name",
+    "input": "$$.Execution.Input",
+}
+REPORT: Final = {"execution_arn": "$$.Execution.Id", "input": "$$.Execution.Input"}
+FAIL: Final = {
+    "execution_arn": "$$.Execution.Id",
+    "input": "$$.Execution.Input",
+    "error": "$.Error",
+    "cause": "$.Cause",
+}

@@ -1,0 +1,1 @@
+"""The commands `edgetrain demo` and `demo-*`, and what only they need."""

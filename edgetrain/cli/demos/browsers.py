@@ -1,0 +1,167 @@
+"""`edgetrain demo-edge`: a federation of Lambda functions and browsers, in a separate embedded cloud."""
+
+import secrets
+import shutil
+import sys
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Annotated, Final
+
+import typer
+
+from edgetrain.cli import console
+from edgetrain.cli.browser import PROGRAMS, browser, find_browser, playwright_or_raise
+from edgetrain.cli.commands.up import furnish
+from edgetrain.cli.demos.federation import CLOUD, TASK, deployed_cloud, spread
+from edgetrain.cli.demos.learn_page import LearnPage
+from edgetrain.cli.demos.see import DESKTOP, PHONE
+from edgetrain.cli.demos.see_page import signed_in
+from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.sharing import check_own, shared, until_interrupted
+from edgetrain.cli.steps import Say, Steps
+from edgetrain.errors import Interrupted, NetworkMissing
+
+#: The stacks of a federation with browsers; their dependencies are deployed with them.
+STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")
+PERSON: Final = "ada"
+#: Share of each client's examples that it keeps for testing, and the number of clients that test each model.
+HELD_OUT, TESTERS = 0.2, 10
+#: A round waits for this many browsers, or this many seconds. The run has enough rounds for browsers that join later.
+DEVICES, SECONDS, ROUNDS = 2, 20, 500
+#: The digits that two people draw, each twice, and the number of rounds that they take part in.
+DRAWN: Final = ("0127", "3467")
+STAY_ROUNDS: Final = 3
+TOUCH: Final = {"color_scheme": "dark", "device_scale_factor": 2, "is_mobile": True, "has_touch": True}
+PATIENCE_MS: Final = 90_000
+
+NEXT: Final = """\
+Try next: a cloud that keeps running, with accounts for other people:
+  edgetrain up --detach
+  edgetrain data import --task digits --clients 20
+  edgetrain users invite NAME
+  edgetrain federate --task digits --rounds 50 --devices 2
+  edgetrain web share
+  edgetrain down"""
+
+
+def demo_edge(
+    *,
+    out: Annotated[Path, typer.Option(help="Folder for screenshots.")] = Path("build/demo-edge"),
+    stay: Annotated[
+        bool | None,
+        typer.Option(
+            "--stay/--no-stay",
+            help="Keep running until Ctrl-C, so that other browsers can join.",
+            show_default="stay in a terminal",
+        ),
+    ] = None,
+    host: Annotated[
+        str | None,
+        typer.Option(help="This machine's address on the network, for phones.", show_default="detected"),
+    ] = None,
+) -> None:
+    """Teach a model your handwriting, together with others, on this machine.
+
+    Starts a separate embedded cloud, in which Lambda functions train on handwritten digits. Two automated browsers draw digits and join
+    the training. Then your own browser can join, and phones on the same network. Does not affect a cloud that is already running.
+    """
+    out.mkdir(parents=True, exist_ok=True)
+    try:
+        with signals_interrupt():
+            play(out.absolute(), host, stays=sys.stdout.isatty() if stay is None else stay)
+    except KeyboardInterrupt as error:
+        raise Interrupted("interrupted: the demo's cloud is stopped") from error
+    console.result(NEXT)
+
+
+def play(out: Path, host: str | None, *, stays: bool) -> None:
+    """Run all steps and write the screenshots to `out`. All processes end with it, also after an error."""
+    from edgetrain.contracts.run_input import ADMINS
+    from edgetrain.sdk.client_tests import hold_out
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.federation import connect
+    from edgetrain.sdk.sign_in import connect_sign_in
+    from edgetrain.sdk.users import invite
+    from edgetrain.stores.starting import start_or_resume
+
+    if host is not None:
+        check_own(host)
+    program = find_browser()
+    if program is not None:
+        playwright_or_raise()
+    steps = Steps(6)
+    with ExitStack() as running:
+        cloud = deployed_cloud(running, steps, out, STACKS)
+        connection = Connection.embedded(cloud.endpoint)
+        federation = connect(connection)
+        with steps.step("Import handwritten digits for clients that are Lambda functions") as say:
+            spread(federation, say)
+            hold_out(federation, TASK, HELD_OUT, seed=0)
+        with steps.step("Build and publish the web app, and create an account") as say:
+            url = furnish(connection, say)
+            # Easy to type on a phone.
+            password = "-".join(["Learn", *(f"{secrets.randbelow(10_000):04}" for _ in range(2))])
+            invite(connect_sign_in(connection), PERSON, password=password, groups=[ADMINS])
+            say(f"{url}/ for {PERSON}, an account that may start and stop runs")
+        with steps.step("Start a run that browsers can join") as say:
+            run = start_or_resume(
+                federation,
+                {
+                    "task": TASK,
+                    "rounds": ROUNDS,
+                    "cohort": {"lambda": 5, "device": DEVICES},
+                    "device_wait_seconds": SECONDS,
+                    "evaluation_clients": TESTERS,
+                },
+            )
+            say(f"{run.run_id}: 5 functions and {DEVICES} browsers in each round")
+        with steps.step("Draw digits in two browsers, and join the training") as say:
+            _learn(program, url, password, out, say)
+        if stays:
+            _stay(cloud.endpoint, url, password, host)
+    shutil.rmtree(out / CLOUD, ignore_errors=True)
+    console.note("The demo's cloud is stopped.\n")
+
+
+def _learn(program: str | None, url: str, password: str, out: Path, say: Say) -> None:
+    """Draw digits and take part in some rounds with two browsers, one of them on an emulated phone."""
+    if program is None:
+        say(f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo-edge --stay` to join with another browser")
+        return
+    account = (url, PERSON, password, PATIENCE_MS)
+    with (
+        browser(program) as running,
+        signed_in(running, *account, {"viewport": DESKTOP}) as desktop,
+        signed_in(running, *account, {"viewport": PHONE, **TOUCH}) as phone,
+    ):
+        pages = [LearnPage(desktop.page), LearnPage(phone.page, by_finger=True)]
+        for page, digits in zip(pages, DRAWN, strict=True):
+            page.draw_all(digits)
+        for page in pages:
+            page.join.click()
+        for page in pages:
+            page.report.get_by_role("row").nth(STAY_ROUNDS).wait_for()
+        for page, name in zip(pages, ("desktop", "phone"), strict=True):
+            first, last = page.rounds[-1], page.rounds[0]
+            say(
+                f"on the {name}: the model recognised {page.known(first)} % of the drawings before round {first}, "
+                f"{page.known(last)} % before round {last}"
+            )
+            page.page.screenshot(path=out / f"learn-{name}.png", full_page=True)
+        watching = pages[0].page
+        watching.get_by_role("link", name="Watch").click()
+        watching.get_by_role("table", name="Rounds").get_by_role("row").nth(STAY_ROUNDS).wait_for()
+        watching.screenshot(path=out / "watch.png", full_page=True)
+        say(f"screenshots: {out}/*.png")
+
+
+def _stay(endpoint: str, url: str, password: str, host: str | None) -> None:
+    """Share the web app on the network until Ctrl-C."""
+    console.note(f"\nJoin: open {url}/#learn - sign in as {PERSON} with the password {password}")
+    with ExitStack() as doors:
+        try:
+            doors.enter_context(shared(endpoint, url, host, console.note))
+        except NetworkMissing as error:
+            console.note(f"Phones cannot join: {error}")
+        console.note("Press Ctrl-C to stop the cloud.")
+        until_interrupted()

@@ -1,0 +1,77 @@
+"""Central training in a separate process, in parallel with a federation."""
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from edgetrain.errors import RunFailed
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.documents import TrainDocument
+
+GRACE_SECONDS = 10
+LOG = "central.log"
+
+
+@dataclass(frozen=True)
+class CentralTraining:
+    """A running `edgetrain train --local`."""
+
+    process: "subprocess.Popen[bytes]"
+    log: Path
+
+    def result(self) -> "TrainDocument":
+        """Wait for the training and return its result.
+
+        Raises:
+            RunFailed: the training failed; the message names the log file.
+        """
+        from edgetrain.sdk.documents import TrainDocument
+
+        printed, _ = self.process.communicate()
+        if self.process.returncode != 0:
+            raise RunFailed(f"central training ended with exit code {self.process.returncode}: see {self.log}")
+        return TrainDocument.model_validate_json(printed)
+
+
+@contextmanager
+def central_training(task: str, folder: Path, log: Path) -> Iterator[CentralTraining]:
+    """Train `task` centrally in the background. The process and its children are stopped at the end of the block."""
+    command = [
+        sys.executable,
+        "-m",
+        "edgetrain.cli",
+        "train",
+        "--task",
+        task,
+        "--local",
+        "--json",
+        "--out",
+        str(folder),
+    ]
+    with log.open("wb") as output:
+        process = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=output, start_new_session=True
+        )
+    try:
+        yield CentralTraining(process, log)
+    finally:
+        _end(process)
+
+
+def _end(process: "subprocess.Popen[bytes]") -> None:
+    """Stop all processes of the session."""
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        try:
+            os.killpg(process.pid, number)
+            process.wait(GRACE_SECONDS)
+        except (ProcessLookupError, subprocess.TimeoutExpired):
+            continue
+    if process.stdout is not None:
+        process.stdout.close()

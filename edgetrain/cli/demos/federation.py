@@ -1,0 +1,187 @@
+"""`edgetrain demo`: a complete federation on this machine, up to a published model and a plot."""
+
+import shutil
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from edgetrain.cli import console
+from edgetrain.cli.application import give_up
+from edgetrain.cli.cloud import deploy_application, start_cloud, stop_cloud
+from edgetrain.cli.following import watch_to_success
+from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.options import Json
+from edgetrain.cli.steps import Say, Steps
+from edgetrain.errors import AccuracyTooLow, CloudAlreadyRunning, Interrupted
+
+if TYPE_CHECKING:
+    from edgetrain.deployment.process import RunningCloud
+    from edgetrain.sdk.documents import ImportDocument, TrainDocument
+    from edgetrain.sdk.federation import Federation
+    from edgetrain.sdk.run_documents import RunDocument
+
+TASK: Final = "digits"
+#: The stacks of a federation; their dependencies are deployed with them.
+STACKS: Final = ("EdgetrainFederated",)
+CLIENTS, ALPHA, SEED, ROUNDS = 20, 0.3, 0, 10
+#: The accuracy on the test set that the demo has to reach.
+AIM: Final = 0.90
+FREE_PORT: Final = 0
+#: Files and folders in the output folder; CLOUD is deleted at the end.
+SUMMARY, REFERENCE, MODEL, CLOUD = "summary.json", "reference.json", "model", "cloud"
+
+NEXT: Final = """\
+Try next: a cloud that keeps running, with more clients, more different data and twice the rounds:
+  edgetrain up --detach
+  edgetrain data import --task digits --clients 50 --alpha 0.1
+  edgetrain federate --task digits --rounds 20 --clients-per-round 15
+  edgetrain models download digits
+  edgetrain down"""
+
+
+def demo(
+    *,
+    out: Annotated[Path, typer.Option(help="Folder for the plot, the summary and the model.")] = Path("build/demo"),
+    as_json: Json = False,
+) -> None:
+    """Run a complete federation on this machine, in about a minute.
+
+    Starts a separate embedded cloud, deploys the application, splits handwritten digits unevenly over 20 clients, trains 10 rounds and
+    plots the accuracy. Does not affect a cloud that is already running.
+    """
+    out.mkdir(parents=True, exist_ok=True)
+    try:
+        with signals_interrupt():
+            imported, reference, run = play(out.absolute())
+    except KeyboardInterrupt as error:
+        raise Interrupted("interrupted: the demo's cloud is stopped") from error
+    accuracy = run.rounds[-1].accuracy or 0.0
+    missed = None
+    if accuracy < AIM:
+        missed = AccuracyTooLow(
+            f"the federation reached an accuracy of {100 * accuracy:.1f} % on the test set: expected at least {100 * AIM:.0f} %"
+        )
+    if as_json:
+        console.emit(run)
+    if missed is not None:
+        raise give_up(missed) if as_json else missed
+    say = console.note if as_json else console.result
+    say(
+        f"After {len(run.rounds)} rounds the federated model recognises {100 * accuracy:.1f} % of {imported.test_examples} test "
+        f"digits; the same network, trained centrally on the pooled data, {100 * reference.metrics['accuracy']:.1f} %."
+    )
+    say(f"Plot: {out}/rounds.png. Rounds with their S3 keys: {out}/summary.json. Model: {out}/model/.\n")
+    say(NEXT)
+
+
+def play(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]":
+    """Run all steps and write the results to `out`. All processes end with it, also after an error."""
+    from edgetrain.cli.demos.central_baseline import LOG, central_training
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.federation import connect
+
+    steps = Steps(6)
+    with ExitStack() as running:
+        # Central training uses the second core, which is idle until the rounds begin.
+        central = running.enter_context(central_training(TASK, out / "central", out / LOG))
+        cloud = deployed_cloud(running, steps, out, STACKS)
+        federation = connect(Connection.embedded(cloud.endpoint))
+        with steps.step(f"Split handwritten digits unevenly over {CLIENTS} clients") as say:
+            imported = spread(federation, say)
+        with steps.step("Train centrally on the pooled data, for comparison") as say:
+            reference = central.result()
+            say(f"accuracy {100 * reference.metrics['accuracy']:.1f} %, trained in parallel with the steps above")
+        with steps.step(f"Train {ROUNDS} rounds with the deployed state machine", draws=True):
+            run = train(federation)
+        with steps.step("Draw the plot and download the published model") as say:
+            say(keep(out, federation, imported, reference, run))
+    shutil.rmtree(out / CLOUD, ignore_errors=True)
+    console.note("The demo's cloud is stopped.\n")
+    return imported, reference, run
+
+
+def deployed_cloud(
+    running: ExitStack, steps: Steps, out: Path, stacks: Sequence[str], parts: str = "it"
+) -> "RunningCloud":
+    """Run the first two steps of a demo: start a separate cloud in `out`, which stops with `running`, and deploy the application."""
+    with steps.step("Start a separate embedded cloud") as say:
+        cloud = running.enter_context(fresh_cloud(out / CLOUD))
+        say(f"{cloud.endpoint}, state in {cloud.data_dir}")
+    with steps.step(f"Synthesise the CDK application and deploy {parts}") as say:
+        for name, status in deploy_application(cloud.endpoint, say, only=stacks).items():
+            say(f"{name}: {status}")
+    return cloud
+
+
+@contextmanager
+def fresh_cloud(folder: Path) -> "Iterator[RunningCloud]":
+    """Start a cloud with an empty data directory on a free port, and stop it at the end of the block.
+
+    Raises:
+        CloudAlreadyRunning: another demo uses the folder; it continues.
+    """
+    from edgetrain.deployment import process
+
+    running = process.status(folder)
+    if running is not None:
+        raise CloudAlreadyRunning(
+            f"another demo is running in {folder} (process {running.pid}): wait for it, or choose another --out"
+        )
+    shutil.rmtree(folder, ignore_errors=True)
+    cloud = start_cloud(folder, FREE_PORT)
+    try:
+        yield cloud
+    finally:
+        stop_cloud(folder)
+
+
+def spread(federation: "Federation", say: Say) -> "ImportDocument":
+    """Import the data and the training program."""
+    from edgetrain.sdk.data import Split
+    from edgetrain.sdk.importing import import_task
+    from edgetrain.tasks.registry import get_task
+
+    split = Split(clients=CLIENTS, alpha=ALPHA, seed=SEED)
+    document = import_task(federation, get_task(TASK), split, progress=say)
+    sizes = document.examples_per_client.values()
+    say(f"{document.examples:,} images, {min(sizes)} to {max(sizes)} each; {document.test_examples} in the test set")
+    return document
+
+
+def train(federation: "Federation") -> "RunDocument":
+    """Run the federation with the task's default settings.
+
+    Raises:
+        EdgetrainError: the run failed; the class is that of the run's error.
+    """
+    from edgetrain.sdk.runs import read_run
+    from edgetrain.stores.starting import start_or_resume
+
+    started = start_or_resume(federation, {"task": TASK, "rounds": ROUNDS})
+    watch_to_success(federation, started, console.stderr())
+    return read_run(federation, started.run_id)
+
+
+def keep(
+    out: Path, federation: "Federation", imported: "ImportDocument", reference: "TrainDocument", run: "RunDocument"
+) -> str:
+    """Write the plot, the summary and the model to `out`, and return a sentence about the model."""
+    from edgetrain.cli.plot import draw_rounds
+    from edgetrain.sdk.models import download_model, find_model
+
+    (out / SUMMARY).write_text(console.as_json(run))
+    (out / REFERENCE).write_text(console.as_json(reference))
+    draw_rounds(
+        run.rounds,
+        out,
+        title=f"Federated training of {TASK}: {CLIENTS} clients, Dirichlet {ALPHA}, {run.input.clients_per_round} a round",
+        held_out=imported.test_examples,
+        aim=AIM,
+        central=reference.metrics,
+    )
+    manifest = find_model(federation, TASK, run.model.version)
+    download_model(federation, manifest, out / MODEL)
+    return f"{TASK} version {manifest.version} in {out / MODEL}"

@@ -1,0 +1,104 @@
+"""Images of the device's camera: generated scenes at night with their objects, and scores of detections."""
+
+import hashlib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.datasets.scenes import SIDE, Placed, draw_at_night
+from edgetrain.detection.centres import OBJECT_NUMBERS
+from edgetrain.detection.detections import Detection
+from edgetrain.detection.drawing import draw
+from edgetrain.detection.pictures import read_picture
+from edgetrain.detection.scoring import average_precision
+
+SEED: Final = 11
+#: Smallest intersection over union of a correct detection.
+OVERLAP: Final = 0.5
+
+#: Image name -> its detections, rows [class, score, xmin, ymin, xmax, ymax].
+Found = Mapping[str, list[list[float]]]
+
+
+@dataclass(frozen=True)
+class Sight:
+    """An image with its objects: rows [class, xmin, ymin, xmax, ymax] as fractions of the image."""
+
+    name: str
+    body: bytes
+    objects: tuple[tuple[int, float, float, float, float], ...]
+
+    @property
+    def sha256(self) -> str:
+        return hashlib.sha256(self.body).hexdigest()
+
+
+@dataclass(frozen=True)
+class _Drawn:
+    """A detection to draw."""
+
+    label_index: int
+    caption: str
+    xmin: float
+    ymin: float
+    xmax: float
+    ymax: float
+
+
+def sights(first: int, count: int) -> tuple[Sight, ...]:
+    """Generate images `first` to `first + count - 1` of the camera."""
+
+    def rows(placed: Sequence[Placed]) -> Iterator[tuple[int, float, float, float, float]]:
+        for digit in placed:
+            yield (digit.label, digit.xmin / SIDE, digit.ymin / SIDE, digit.xmax / SIDE, digit.ymax / SIDE)
+
+    seen = []
+    for number in range(first, first + count):
+        body, placed = draw_at_night(SEED, number)
+        seen.append(Sight(f"night-{number:04d}.jpg", body, tuple(rows(placed))))
+    return tuple(seen)
+
+
+def score(pictures: Sequence[Sight], found: Found, labels: Sequence[str]) -> float:
+    """Return the AP50 of detections."""
+    most = max(len(sight.objects) for sight in pictures)
+    truths = np.zeros((len(pictures), most, OBJECT_NUMBERS), np.float32)
+    truths[:, :, 0] = -1
+    for picture, sight in zip(truths, pictures, strict=True):
+        picture[: len(sight.objects), :5] = sight.objects
+    detections = [[Detection(int(row[0]), *row[1:]) for row in found.get(sight.name, [])] for sight in pictures]
+    return average_precision(detections, truths, labels)["ap50"]
+
+
+def is_wrong(picture: Sight, rows: Sequence[Sequence[float]]) -> bool:
+    """Return True if an object was missed, detected in error or given the wrong class."""
+    if len(rows) != len(picture.objects):
+        return True
+    return not all(any(_is_same(truth, row) for row in rows) for truth in picture.objects)
+
+
+def _is_same(truth: Sequence[float], row: Sequence[float]) -> bool:
+    (label, *one), (found, _score, *other) = truth, row
+    wide = max(0.0, min(one[2], other[2]) - max(one[0], other[0]))
+    high = max(0.0, min(one[3], other[3]) - max(one[1], other[1]))
+    both = sum((box[2] - box[0]) * (box[3] - box[1]) for box in (one, other)) - wide * high
+    return label == found and wide * high >= OVERLAP * both
+
+
+def sheet(pictures: Sequence[Sight], found: Sequence[Found], labels: Sequence[str], out: Path) -> None:
+    """Write one image with a row of pictures and their boxes for each of `found`."""
+    from PIL import Image
+
+    rows = []
+    for by_name in found:
+        drawn = [_drawn(picture, by_name.get(picture.name, []), labels) for picture in pictures]
+        rows.append(np.concatenate(drawn, axis=1))
+    Image.fromarray(np.concatenate(rows)).save(out)
+
+
+def _drawn(picture: Sight, rows: list[list[float]], labels: Sequence[str]) -> Any:
+    boxes = [_Drawn(int(label), f"{labels[int(label)]}", *edges) for label, _score, *edges in rows]
+    return np.asarray(draw(read_picture(picture.body).rgb, boxes))

@@ -1,0 +1,25 @@
+"""A simulated reviewer, who knows the true objects of the generated images."""
+
+from collections.abc import Mapping
+from datetime import UTC, datetime
+
+from edgetrain.cli.demos.loop.device import TASK
+from edgetrain.cli.demos.loop.night_scenes import Sight
+from edgetrain.stores.feedback import FeedbackStore
+
+
+def review(feedback: FeedbackStore, wrong: Mapping[str, Sight], most: int) -> int:
+    """Correct and accept at most `most` pending images with wrong detections, and reject the rest. Returns the number of accepted ones.
+
+    `wrong` has the images by SHA-256.
+    """
+    accepted = 0
+    now = datetime.now(UTC).isoformat(timespec="seconds")
+    for row in list(feedback.rows(TASK, "PENDING")):
+        picture = wrong.get(row.sha256)
+        if picture is None or accepted == most:
+            feedback.review(TASK, row.id, "REJECTED", reviewed_at=now)
+            continue
+        feedback.review(TASK, row.id, "ACCEPTED", objects=picture.objects, reviewed_at=now)
+        accepted += 1
+    return accepted

@@ -1,0 +1,114 @@
+"""Steps of `edgetrain demo-central`: train, serve, roll out, correct detections, retrain, update over the air."""
+
+import shutil
+from contextlib import ExitStack
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from edgetrain.cli.cloud import deploy_application, pause_between_looks
+from edgetrain.cli.demos.federation import CLOUD, fresh_cloud
+from edgetrain.cli.demos.loop.device import TASK, Device
+from edgetrain.cli.demos.loop.night_scenes import is_wrong, score, sheet, sights
+from edgetrain.cli.demos.loop.reviewer import review
+from edgetrain.cli.steps import Say, Steps
+from edgetrain.datasets.client_files import HoldOut
+from edgetrain.datasets.pictures import PictureSource
+from edgetrain.datasets.scenes import LABELS, GeneratedScenes
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.devices import enrol
+from edgetrain.sdk.documents import LoopDocument, TrainingDocument
+from edgetrain.sdk.federation import connect
+from edgetrain.sdk.feedback import connect_feedback
+from edgetrain.sdk.importing import import_task
+from edgetrain.sdk.models import find_model
+from edgetrain.sdk.outputs import read_outputs
+from edgetrain.sdk.publisher import connect_publisher
+from edgetrain.sdk.rollouts import Rollouts
+from edgetrain.sdk.trainings import connect_trainings, ended, follow, start_training
+from edgetrain.tasks.registry import get_task
+
+#: The stacks of the demo; their dependencies are deployed with them.
+STACKS: Final = ("EdgetrainFederated", "EdgetrainCentral", "EdgetrainEdge")
+NAME: Final = "porch"
+#: Numbers of images: sent by the device, corrected by the reviewer, and used for the scores before and after.
+FIRST_LOOK, CORRECTED, MEASURED = 80, 60, 100
+SHOWN: Final = 5
+#: How far a new version may score below the live one on the other cameras' images.
+MARGIN: Final = 0.05
+
+
+def play(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDocument:
+    """Run all steps. All processes end with it, also after an error."""
+    steps, machine = Steps(8), Device(out / NAME)
+    settings = {"epochs": epochs, "batch_size": batch_size}
+    shutil.rmtree(machine.folder, ignore_errors=True)
+    with ExitStack() as running:
+        with steps.step("Start a separate embedded cloud, and deploy the application") as say:
+            cloud = running.enter_context(fresh_cloud(out / CLOUD))
+            for name, status in deploy_application(cloud.endpoint, say, only=STACKS).items():
+                say(f"{name}: {status}")
+        connection = Connection.embedded(cloud.endpoint)
+        with steps.step(f"Generate {scenes:,} scenes with digits on photographs, and import them") as say:
+            labels = _import(connection, scenes, say)
+        with steps.step("Train the first version, and deploy it to its endpoint") as say:
+            first = _train(connection, settings, say)
+        with steps.step("Enrol a device, and roll the version out to it") as say:
+            _enrol(connection, machine, read_outputs(connection.client("cloudformation"))["ApiUrl"])
+            _roll_out(connection, first, say)
+        seen, measured = sights(0, FIRST_LOOK), sights(FIRST_LOOK, MEASURED)
+        with steps.step("Detect objects on the device, which has a night camera, and upload the images") as say:
+            version, found = machine.look(seen, send="all")
+            _, before = machine.look(measured, send="none")
+            wrong = {sight.sha256: sight for sight in seen if is_wrong(sight, found.get(sight.name, []))}
+            say(f"version {version} makes mistakes in {len(wrong)} of {len(seen)} images")
+        with steps.step("Correct some of them as a reviewer") as say:
+            corrected = review(connect_feedback(connection), wrong, CORRECTED)
+            say(f"{corrected} images are accepted with the correct boxes")
+        with steps.step("Retrain the first version with the accepted images") as say:
+            second = _train(connection, {**settings, "base_version": first.version, "min_feedback": 1}, say)
+            _roll_out(connection, second, say)
+        with steps.step("Update the device over the air, and detect objects again") as say:
+            version, after = machine.look(measured, send="none")
+            say(f"the device now runs version {version}")
+    shutil.rmtree(out / CLOUD, ignore_errors=True)
+    sheet(measured[:SHOWN], (before, after), labels, out / "before-and-after.png")
+    return LoopDocument(
+        first=first,
+        second=second,
+        corrected=corrected,
+        before=score(measured, before, labels),
+        after=score(measured, after, labels),
+        picture=str(out / "before-and-after.png"),
+    )
+
+
+def _import(connection: Connection, scenes: int, say: Say) -> tuple[str, ...]:
+    """Import the data and the training program, and return the class names."""
+    task = get_task(TASK)
+    import_task(connect(connection), task, PictureSource(task, GeneratedScenes(scenes, 0), HoldOut()), progress=say)
+    return LABELS
+
+
+def _train(connection: Connection, training_input: dict[str, Any], say: Say) -> TrainingDocument:
+    trainings = connect_trainings(connection)
+    started = start_training(trainings, {"task": TASK, "margin": MARGIN, **training_input})
+    for line in follow(trainings, started, pause_between_looks(is_local=True)):
+        say(line)
+    document = ended(trainings, started)
+    say(f"version {document.version}: {document.why}")
+    return document
+
+
+def _enrol(connection: Connection, machine: Device, url: str) -> None:
+    publisher, devices = connect_publisher(connection)
+    machine.join(url, enrol(devices, publisher, NAME, url, datetime.now(UTC)).code)
+
+
+def _roll_out(connection: Connection, training: TrainingDocument, say: Say) -> None:
+    deployed = connect(connection)
+    publisher, devices = connect_publisher(connection)
+    rollouts = Rollouts(devices, deployed.models, publisher, partial(datetime.now, UTC))
+    rollout = rollouts.roll_out(find_model(deployed, training.task, training.version), 100)
+    say(f"version {rollout.version} is rolled out to all devices")

@@ -1,0 +1,30 @@
+"""Photographs from the package scikit-image, for the demo, the tests and the benchmark."""
+
+import io
+from typing import Final
+
+from edgetrain.errors import ExtraMissing
+from edgetrain.support.installation import extra_command
+
+#: Photograph -> label of the object that the pretrained detector finds in it.
+PHOTOGRAPHS: Final = {"astronaut": "Person", "chelsea": "Cat", "coffee": "Coffee cup"}
+QUALITY: Final = 92
+
+
+def photograph(name: str) -> bytes:
+    """Return one of `PHOTOGRAPHS` as a JPEG file.
+
+    Raises:
+        ExtraMissing: scikit-image is not installed.
+    """
+    from PIL import Image
+
+    try:
+        from skimage import data
+    except ModuleNotFoundError as error:
+        raise ExtraMissing(
+            f"the photographs come from scikit-image, which is not installed: {extra_command('see')}"
+        ) from error
+    written = io.BytesIO()
+    Image.fromarray(getattr(data, name)()).save(written, "JPEG", quality=QUALITY)
+    return written.getvalue()

@@ -1,0 +1,198 @@
+"""`edgetrain demo-see`: object detection through the API and the web app, in a separate embedded cloud."""
+
+import shutil
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from edgetrain.cli import console
+from edgetrain.cli.application import give_up
+from edgetrain.cli.browser import PROGRAMS, browser, find_browser, playwright_or_raise
+from edgetrain.cli.commands.web import publish_site
+from edgetrain.cli.demos.federation import CLOUD, deployed_cloud
+from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
+from edgetrain.cli.demos.see_page import signed_in
+from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.options import Json
+from edgetrain.cli.sharing import until_interrupted
+from edgetrain.cli.steps import Say, Steps
+from edgetrain.errors import Interrupted, ThingNotFound
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.model_documents import LookedAt, SeenDocument
+    from edgetrain.sdk.user_documents import InvitedDocument
+
+#: The stacks for object detection; their dependencies are deployed with them.
+STACKS: Final = ("EdgetrainEdge",)
+PERSON, MACHINE = "ada", "demo"
+TASK: Final = "objects"
+DESKTOP: Final = {"width": 1280, "height": 800}
+PHONE: Final = {"width": 360, "height": 740}
+PATIENCE_MS: Final = 30_000
+
+NEXT: Final = """\
+Try next: a cloud that keeps running, with an account for a person and one for a script:
+  edgetrain up --detach
+  edgetrain users invite NAME
+  edgetrain users add scanner --scopes detect
+  edgetrain detect picture.jpg --out boxes.jpg --user scanner
+  edgetrain down"""
+
+
+def demo_see(
+    *,
+    out: Annotated[Path, typer.Option(help="Folder for images with boxes and for screenshots.")] = Path(
+        "build/demo-see"
+    ),
+    stay: Annotated[
+        bool | None,
+        typer.Option(
+            "--stay/--no-stay",
+            help="Keep running until Ctrl-C, so that you can try the web app.",
+            show_default="stay in a terminal",
+        ),
+    ] = None,
+    as_json: Json = False,
+) -> None:
+    """Detect objects in photographs, through the API and the web app.
+
+    Starts a separate embedded cloud with sign-in, endpoint, API and web app, sends three photographs to the API, and tries the web app in
+    an automated browser. Does not affect a cloud that is already running.
+    """
+    out.mkdir(parents=True, exist_ok=True)
+    stays = sys.stdout.isatty() and not as_json if stay is None else stay
+    try:
+        with signals_interrupt():
+            seen = play(out.absolute(), stays=stays)
+    except KeyboardInterrupt as error:
+        raise Interrupted("interrupted: the demo's cloud is stopped") from error
+    missed = _missed(seen)
+    if as_json:
+        console.emit(seen)
+    if missed is not None:
+        raise give_up(missed) if as_json else missed
+    say = console.note if as_json else console.result
+    say(
+        f"Images with boxes: {out}/*-boxes.jpg{f'. Screenshots of the web app: {out}/page-*.png' if seen.screenshots else ''}.\n"
+    )
+    say(NEXT)
+
+
+def _missed(seen: "SeenDocument") -> ThingNotFound | None:
+    wrong = [
+        f"no {photograph.expected.lower()} in {photograph.name}"
+        for photograph in seen.photographs
+        if not photograph.found
+    ]
+    return ThingNotFound(f"the detector found {' and '.join(wrong)}") if wrong else None
+
+
+def play(out: Path, *, stays: bool) -> "SeenDocument":
+    """Run all steps and write the results to `out`. All processes end with it, also after an error."""
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.federation import connect_registry
+    from edgetrain.sdk.model_documents import SeenDocument
+    from edgetrain.sdk.pretrained import import_pretrained
+    from edgetrain.sdk.sign_in import connect_sign_in
+    from edgetrain.sdk.users import add_machine, invite
+
+    pictures = {name: photograph(name) for name in PHOTOGRAPHS}
+    program = find_browser()
+    if program is not None:
+        playwright_or_raise()
+    steps = Steps(7)
+    with ExitStack() as running:
+        cloud = deployed_cloud(running, steps, out, STACKS, "sign-in, endpoint, API and web site")
+        connection = Connection.embedded(cloud.endpoint)
+        with steps.step("Register the pretrained detector as version 1") as say:
+            detector = import_pretrained(connect_registry(connection))
+            say(f"{detector.source}, {detector.licence}")
+        with steps.step("Build and publish the web app") as say:
+            url = publish_site(connection, say).url
+            say(f"{url}/")
+        with steps.step("Create an account for a person, and a machine user with the scope detect") as say:
+            sign_in = connect_sign_in(connection)
+            person = invite(sign_in, PERSON)
+            add_machine(sign_in, MACHINE, ("detect",))
+            say(f"{PERSON} can sign in to the web app, {MACHINE} can get tokens for the API")
+        with steps.step("Send three photographs to the API") as say:
+            looked = tuple(_look(connection, pictures, out, say))
+        with steps.step("Sign in to the web app with a browser, and take a picture") as say:
+            screenshots = _browse(program, url, person, pictures, out, say)
+        if stays:
+            _stay(url, person)
+    shutil.rmtree(out / CLOUD, ignore_errors=True)
+    console.note("The demo's cloud is stopped.\n")
+    return SeenDocument(photographs=looked, screenshots=screenshots)
+
+
+def _look(connection: "Connection", pictures: dict[str, bytes], out: Path, say: Say) -> "Iterator[LookedAt]":
+    """Send each photograph to the API as the machine user, and write it with its boxes to `out`."""
+    from edgetrain.detection.drawing import draw
+    from edgetrain.detection.pictures import read_picture
+    from edgetrain.sdk.detecting import DetectionApi, http_send
+    from edgetrain.sdk.model_documents import LookedAt
+    from edgetrain.sdk.outputs import read_outputs
+    from edgetrain.sdk.tokens import fetch_token
+
+    url = read_outputs(connection.client("cloudformation"))["ApiUrl"]
+    api = DetectionApi(url, fetch_token(connection, MACHINE), http_send())
+    for name, body in pictures.items():
+        read = read_picture(body)
+        detections = api.detect(body, read, task=TASK).detections
+        (out / f"{name}.jpg").write_bytes(body)
+        boxes = out / f"{name}-boxes.jpg"
+        draw(read.rgb, detections).save(boxes, "JPEG", quality=92)
+        found = ", ".join(f"{detection.label.lower()} {detection.score:.2f}" for detection in detections) or "nothing"
+        say(f"{name}: {found}")
+        expected = PHOTOGRAPHS[name]
+        yield LookedAt(
+            name=name,
+            expected=expected,
+            found=any(detection.label == expected for detection in detections),
+            detections=detections,
+            out=str(boxes),
+        )
+
+
+def _browse(
+    program: str | None, url: str, person: "InvitedDocument", pictures: dict[str, bytes], out: Path, say: Say
+) -> tuple[str, ...]:
+    """Use the web app in a browser, print its answers, and return the paths of the screenshots; none without a browser."""
+    if program is None:
+        say(
+            f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo-see --stay` to open the web app in another browser"
+        )
+        return ()
+    kept, eyes = [], {"permissions": ["camera"]}
+    account = (url, person.name, person.password or "", PATIENCE_MS)
+    with browser(program, camera=pictures["astronaut"]) as running:
+        with signed_in(running, *account, {**eyes, "viewport": DESKTOP}) as page:
+            page.use_camera()
+            page.take()
+            say(f"with the camera, on a desktop: {page.wait_until_found()}")
+            kept.append(page.screenshot(out / "page-camera.png"))
+            page.choose(out / "chelsea.jpg")
+            page.wait_until_found()
+            page.run_on_this_device()
+            say(f"with a file, and with the model in the browser: {page.agreement.inner_text()}")
+            kept.append(page.screenshot(out / "page-this-device.png"))
+        dark = {"color_scheme": "dark", "device_scale_factor": 2, "is_mobile": True}
+        with signed_in(running, *account, {**eyes, "viewport": PHONE, **dark}) as page:
+            page.choose(out / "coffee.jpg")
+            say(f"with a file, on a phone: {page.wait_until_found()}")
+            kept.append(page.screenshot(out / "page-phone.png"))
+    return tuple(kept)
+
+
+def _stay(url: str, person: "InvitedDocument") -> None:
+    """Keep the web app running until Ctrl-C."""
+    console.note(f"\nOpen {url}/ - sign in as {person.name} with the password {person.password}")
+    console.note("Press Ctrl-C to stop the cloud.")
+    until_interrupted()
+    console.note("")

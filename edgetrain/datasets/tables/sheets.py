@@ -1,0 +1,155 @@
+"""Read rows of cells from text with separators, workbooks and Parquet files. The first bytes decide, not the file's name."""
+
+import csv
+import io
+import re
+import zipfile
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from edgetrain.errors import DataFileInvalid
+from edgetrain.text.code_pages import decode_known
+from edgetrain.text.numbers import Cell
+
+if TYPE_CHECKING:
+    from pyarrow.parquet import ParquetFile
+
+SEPARATORS: Final = ",;\t| "
+#: Excel's own first line, which names the separator.
+SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[;,\t|]*\r?\n?', re.IGNORECASE)
+WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+PARQUET: Final = b"PAR1"
+#: Fewest bytes per row in an unpacked workbook, and in one of Excel before 2007.
+ROW_BYTES: Final = 30
+OLD_ROW_BYTES: Final = 10
+#: Fewest characters that are split into lines at a time.
+PART: Final = 1 << 16
+#: Rows that are read from a Parquet file at a time.
+PARQUET_ROWS: Final = 1_000
+
+Row = tuple[int, Sequence[Cell]]
+
+
+@dataclass(frozen=True)
+class Sheet:
+    """Numbered rows, which can be read more than once."""
+
+    #: The sheet's name in its workbook.
+    name: str
+    rows: Callable[[], Iterator[Row]]
+    #: The separator of text. If it is a comma, commas in numbers are rarely decimal marks.
+    separator: str = ""
+    #: A remark about doubts, for the end of error messages.
+    doubt: str = ""
+    #: The word for its numbered rows in programs that show them.
+    unit: str = "row"
+    #: A possible explanation of empty cells, for error messages.
+    blank: str = ""
+
+
+def sheets_in(path: Path, encoding: str | None, known: Collection[str]) -> list[Sheet]:
+    """Return a file's sheets. Text gives one sheet for each possible separator.
+
+    `known` are words that the text must contain; they identify its code page.
+
+    Raises:
+        DataFileInvalid: the file is damaged, or is not a table.
+    """
+    with path.open("rb") as opened:
+        beginning = opened.read(4)
+    if beginning in WORKBOOKS:
+        return _workbook(path)
+    if beginning == PARQUET:
+        return [Sheet(path.name, lambda: _parquet_rows(path))]
+    text, doubt = decode_known(path.read_bytes(), str(path), encoding, known)
+    named = SEPARATOR_LINE.match(text)
+    separators = dict.fromkeys([*(named.groups() if named else ()), ",", *(one for one in SEPARATORS if one in text)])
+    return [Sheet(path.name, _text_rows(path, text, one), one, doubt, "line") for one in separators]
+
+
+def most_rows(path: Path) -> int:
+    """Return an upper bound on the number of rows below a table's names, without reading its cells."""
+    with path.open("rb") as opened:
+        beginning = opened.read(4)
+        if beginning == PARQUET:
+            return int(_parquet(path).metadata.num_rows)
+        if beginning == WORKBOOKS[1]:
+            return path.stat().st_size // OLD_ROW_BYTES
+        if beginning == WORKBOOKS[0]:
+            try:
+                sheets = zipfile.ZipFile(opened).infolist()
+            except zipfile.BadZipFile as error:
+                raise DataFileInvalid(
+                    f"{path} is not a valid workbook ({error}): expected one that Excel can open"
+                ) from error
+            return max(one.file_size for one in sheets) // ROW_BYTES
+        opened.seek(0)
+        ends, last = 0, b""
+        while part := opened.read(1 << 20):
+            ends += part.count(b"\n") + part.count(b"\r") - part.count(b"\r\n")
+            last = part.rstrip(b"\0")[-1:]
+        return ends - (last in (b"\n", b"\r"))
+
+
+def _text_rows(path: Path, text: str, separator: str) -> Callable[[], Iterator[Row]]:
+    def rows() -> Iterator[Row]:
+        lines = csv.reader(_lines(text), delimiter=separator, skipinitialspace=True)
+        try:
+            for cells in lines:
+                yield lines.line_num, cells
+        except csv.Error as error:
+            raise DataFileInvalid(
+                f"{path}, line {lines.line_num}: {error}: an earlier quote may not be closed"
+            ) from error
+
+    return rows
+
+
+def _lines(text: str) -> Iterator[str]:
+    """Yield lines with any kind of line end. (A `StringIO` with all of a large text would take four times its memory.)"""
+    begin = 0
+    while begin < len(text):
+        end = text.find("\n", begin + PART) + 1 or len(text)
+        yield from io.StringIO(text[begin:end], newline="")
+        begin = end
+
+
+def _workbook(path: Path) -> list[Sheet]:
+    from python_calamine import CalamineError, load_workbook
+
+    try:
+        book = load_workbook(path)
+        sheets = [(name, book.get_sheet_by_name(name).to_python(skip_empty_area=False)) for name in book.sheet_names]
+    except CalamineError as error:
+        raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error
+    return [
+        Sheet(name, lambda rows=rows: enumerate(rows, 1), blank=" (empty, or a formula's error)")  # type: ignore[misc]
+        for name, rows in sheets
+    ]
+
+
+def _parquet_rows(path: Path) -> Iterator[Row]:
+    from pyarrow import ArrowException
+
+    file = _parquet(path)
+    yield 0, [*file.schema_arrow.names]
+    number = 0
+    try:
+        for batch in file.iter_batches(PARQUET_ROWS):
+            for cells in zip(*(column.to_pylist() for column in batch.columns), strict=True):
+                number += 1
+                yield number, cells
+    except (ArrowException, OSError) as error:
+        raise DataFileInvalid(f"{path}, after row {number}: {error}: the file is damaged") from error
+
+
+def _parquet(path: Path) -> "ParquetFile":
+    from pyarrow import ArrowException
+    from pyarrow.parquet import ParquetFile
+
+    try:
+        return ParquetFile(path)
+    except (ArrowException, OSError) as error:
+        raise DataFileInvalid(f"{path} is not a valid Parquet file: {error}") from error

@@ -1,0 +1,1 @@
+"""Find, copy, package and synthesise the CDK application, and run it in the embedded cloud."""

@@ -1,0 +1,141 @@
+"""Synthesises the application, and caches the result until its sources change."""
+
+import hashlib
+import json
+import os
+import platform
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from importlib import metadata
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+from edgetrain.deployment.files import CHECKOUT
+from edgetrain.deployment.naming import prefix_of
+from edgetrain.deployment.node import node_environment
+from edgetrain.deployment.packaging.layers import CODE_PACKAGES
+from edgetrain.deployment.places import is_application
+from edgetrain.deployment.sources import sources
+from edgetrain.errors import DeploymentFailed, ExtraMissing, UsageError
+from edgetrain.support.installation import extra_command
+from edgetrain.support.locks import locked
+from localcloud.deployment import MANIFEST
+
+#: Sources of the assembly: the application, and the parts of `edgetrain` for its constructs, layers and images.
+SOURCES: Final = (
+    *("app.py", "cdk.json", "package-lock.json", "stacks/**/*.py", "lambdas/**/*.py", "requirements/layer-*"),
+    *("training_jobs/**/*.py", "training_jobs/Dockerfile", "requirements/serve.lock", "requirements/train*.lock"),
+    "edgetrain/*.py",
+    *(f"edgetrain/{package}/**/*.py" for package in (*CODE_PACKAGES, "cdk", "datasets", "tasks")),
+    *("edgetrain/deployment/*.py", "edgetrain/deployment/packaging/*.py"),
+    # The engine in C: the layer has the installed library, or one that is built from the sources.
+    *("edgetrain/runtime/native/*.[ch]", "edgetrain/runtime/native/libraries/*.so"),
+)
+#: Packages that affect the templates.
+PACKAGES: Final = ("aws-cdk-lib", "constructs", "cdk-nag")
+CONTEXT: Final = {"target": "host"}
+#: Number of cached assemblies, for switching between branches.
+KEPT: Final = 4
+LAST_LINES: Final = 5
+
+Progress = Callable[[str], None]
+
+
+def assembly(cache: Path, progress: Progress, project: Path = CHECKOUT) -> Path:
+    """Return the folder of the cloud assembly for this machine, from `cache` or newly synthesised, which takes some seconds.
+
+    `project` is the folder of the application. If another process is synthesising it, this one waits for its result.
+
+    Raises:
+        NodeMissing: the synthesis needs Node.js, which is not installed.
+        ExtraMissing: the synthesis needs the CDK, which is not installed.
+        DeploymentFailed: the synthesis failed.
+        UsageError: `project` has no application.
+    """
+    if not is_application(project):
+        raise UsageError(f"{project} has no CDK application: create one with `edgetrain app DIR`")
+    folder = cache.absolute() / source_hash(project)[:16]
+    if (folder / MANIFEST).is_file():
+        os.utime(folder)
+        return folder
+    if find_spec("aws_cdk") is None:
+        raise ExtraMissing(
+            f"the AWS CDK, which synthesises the application, is not installed: {extra_command('deploy')}"
+        )
+    environment = node_environment()
+    progress("synthesising the application (only after changes)")
+    with locked(project / "cdk.json"):
+        if not (folder / MANIFEST).is_file():
+            _add(project, folder, environment, progress)
+    return folder
+
+
+def _add(project: Path, folder: Path, environment: dict[str, str], progress: Progress) -> None:
+    """Synthesise an assembly, and add it to the cache as `folder` once it is complete."""
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=folder.parent, prefix=".new-") as scratch:
+        made = Path(scratch, "assembly")
+        _synthesise(project, made, environment, progress)
+        try:
+            made.rename(folder)
+        except OSError:
+            if not (folder / MANIFEST).is_file():  # otherwise another process has created it
+                raise
+    _prune(folder.parent, folder)
+
+
+def source_hash(project: Path = CHECKOUT) -> str:
+    """Return the SHA-256 (hex) of the assembly's sources, the stacks' prefix, and this machine's Python and platform."""
+    made_for = (CONTEXT, prefix_of(), sys.version_info[:3], platform.machine(), platform.libc_ver())
+    total = hashlib.sha256(repr(made_for).encode())
+    for package in PACKAGES:
+        total.update(f"{package} {_version(package)}\n".encode())
+    for name, path in sources(project, SOURCES).items():
+        for part in (name.encode(), path.read_bytes()):
+            total.update(len(part).to_bytes(8, "big"))
+            total.update(part)
+    return total.hexdigest()
+
+
+def _version(package: str) -> str:
+    try:
+        return metadata.version(package)
+    except metadata.PackageNotFoundError:
+        return ""
+
+
+def _synthesise(project: Path, folder: Path, environment: dict[str, str], progress: Progress) -> None:
+    """Run app.py, and pass its output to `progress`."""
+    # Skip the CDK's validation of templates, which takes longer than the synthesis and only matters for AWS.
+    settings = {"CDK_OUTDIR": str(folder), "CDK_CONTEXT_JSON": json.dumps(CONTEXT), "CDK_VALIDATION": "false"}
+    lines: list[str] = []
+    command = [sys.executable, "app.py"]
+    with subprocess.Popen(
+        command,
+        cwd=project,
+        env={**environment, **settings},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        stdin=subprocess.DEVNULL,
+        text=True,
+    ) as child:
+        for line in child.stdout or ():
+            text = line.rstrip().removeprefix("edgetrain: ")
+            if text:
+                lines.append(text)
+                progress(text)
+    if child.returncode:
+        kind = UsageError if child.returncode == 2 else DeploymentFailed
+        last = "; ".join(lines[-LAST_LINES:]) or f"app.py ended with exit code {child.returncode}"
+        raise kind(f"the application cannot be synthesised: {last}")
+
+
+def _prune(cache: Path, current: Path) -> None:
+    """Remove all assemblies except the most recently used ones."""
+    others = [path.parent for path in cache.glob(f"*/{MANIFEST}") if path.parent != current]
+    for old in sorted(others, key=lambda path: path.stat().st_mtime, reverse=True)[KEPT - 1 :]:
+        shutil.rmtree(old, ignore_errors=True)

@@ -1,0 +1,25 @@
+"""Deploys the application to an embedded cloud."""
+
+from collections.abc import Callable, Collection
+from pathlib import Path
+
+from edgetrain.deployment.assembly import assembly
+from edgetrain.deployment.failures import as_ours
+from localcloud import deployment
+
+__all__ = ["assembly", "deploy"]
+
+
+def deploy(
+    endpoint: str, assembly: Path, progress: Callable[[str], None], only: Collection[str] | None = None
+) -> dict[str, str]:
+    """Publish an assembly's files, and create or update its stacks one after the other. Returns stack -> status.
+
+    `only`: deploy just these stacks and their dependencies.
+
+    Raises:
+        DeploymentFailed: a stack did not deploy, and was rolled back.
+        CloudNotRunning: the endpoint does not respond.
+    """
+    with as_ours():
+        return deployment.deploy(endpoint, assembly, progress, only)

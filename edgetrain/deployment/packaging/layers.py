@@ -1,0 +1,169 @@
+"""The functions' layers, each as a zip file in a cache whose keys depend on the sources.
+
+`dependencies` is for every handler, `runtime` has LiteRT and COCO's metrics (only for training and evaluation),
+`pictures` is Pillow (only for detection), `signatures` is cryptography (for devices' keys and tokens), `accounting` is dp-accounting with
+SciPy (only for private runs), `code` is the part of `edgetrain` that runs in Lambda, with its engine in C. Lambda's runtime includes boto3.
+"""
+
+import hashlib
+import sys
+import sysconfig
+import tempfile
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Final
+
+from edgetrain.deployment.packaging.archive import digest, write_zip
+from edgetrain.deployment.packaging.engine import engine_library
+from edgetrain.deployment.packaging.wheels import LayerBuildFailed, install
+from edgetrain.deployment.sources import root_of
+from edgetrain.deployment.targets import Target
+
+#: The folder of the layers, in an application's folder.
+CACHE: Final = Path("build", "layers")
+#: The folder in a layer where Lambda's Python looks for packages.
+SITE: Final = "python/"
+
+#: Files that no import needs. Licences are kept, and so is WHEEL, which names the platform tags.
+DROPPED: Final = (
+    ".lock",  # a leftover of uv
+    *("bin/*", "*/__pycache__/*", "*.pyc", "*.pyi", "*/tests/*", "*/test/*", "*.a", "*.h"),
+    *("*.dist-info/RECORD", "*.dist-info/INSTALLER", "*.dist-info/REQUESTED", "*.dist-info/direct_url.json"),
+    *("*.dist-info/sboms/*", "*.dist-info/entry_points.txt"),
+    *("numpy/distutils/*", "numpy/f2py/*", "numpy/_pyinstaller/*"),
+    *("numpy/random/lib/*", "numpy/random/_examples/*", "numpy/doc/*"),
+    "aws_lambda_powertools/event_handler/openapi/swagger_ui/*",
+    # Pillow's modules for formats other than JPEG and PNG, and the libraries that only they load: AVIF, fonts, colour profiles.
+    *("PIL/_avif.*", "PIL/_imagingft.*", "PIL/_imagingcms.*", "PIL/_imagingtk.*", "PIL/_webp.*"),
+    *("pillow.libs/libavif-*", "pillow.libs/libfreetype-*", "pillow.libs/libharfbuzz-*", "pillow.libs/libpng16-*"),
+    *("pillow.libs/libbrotli*", "pillow.libs/liblcms2-*", "pillow.libs/libwebpdemux-*", "pillow.libs/libwebpmux-*"),
+)
+#: The part of ai-edge-litert's 200 MB that its interpreter loads, and the metrics for detectors. The rest is compilers, accelerators,
+#: vendors' tools.
+RUNTIME_PARTS: Final = (
+    "ai_edge_litert/__init__.py",
+    "ai_edge_litert/interpreter.py",
+    "ai_edge_litert/metrics_interface.py",
+    "ai_edge_litert/metrics_portable.py",
+    "ai_edge_litert/_pywrap_litert_interpreter_wrapper.so",
+    "ai_edge_litert/_pywrap_tensorflow_lite_metrics_wrapper.so",
+    "ai_edge_litert/libpywrap_litert_common.so",
+    "pycocotools/*",
+    "*.dist-info/*",
+)
+#: The privacy accounting, and the part of NumPy that SciPy loads and `dependencies` lacks.
+ACCOUNTING_PARTS: Final = (
+    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "scipy.libs/*", "tree/*", "wrapt/*"),
+    *("[!n]*.dist-info/*", "numpy/f2py/*"),
+)
+#: Layers of wheels -> True if the wheels' own requirements are locked with them. (LiteRT's are for its tools, and dp-accounting's are
+#: listed individually.)
+WHEEL_LAYERS: Final = {
+    "dependencies": True,
+    "runtime": False,
+    "pictures": True,
+    "signatures": True,
+    "accounting": False,
+}
+#: The part of `edgetrain` that handlers import.
+CODE_MODULES: Final = ("__init__", "errors", "keys", "limits", "moved")
+CODE_PACKAGES: Final = (
+    *("api", "central", "contracts", "detection", "federated", "fleet", "lambda_entry"),
+    *("reporting", "rounds", "runtime", "stores", "support", "text"),
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class LayerArchives:
+    """The zip files of one target's layers."""
+
+    dependencies: Path
+    runtime: Path
+    pictures: Path
+    signatures: Path
+    accounting: Path
+    code: Path
+
+
+def build_layers(target: Target, application: Path, cache: Path | None = None) -> LayerArchives:
+    """Return all layers of `target` for the application in a folder, from `cache` if possible, which by default is in that folder.
+
+    Raises:
+        LayerBuildFailed: the locked wheels could not be downloaded, or a part of `edgetrain` is missing.
+    """
+    cache = cache or application / CACHE
+    return LayerArchives(
+        dependencies=_wheel_layer(lock_file(application, "dependencies"), target, cache, keep=("*",)),
+        runtime=_wheel_layer(lock_file(application, "runtime"), target, cache, keep=RUNTIME_PARTS),
+        pictures=_wheel_layer(lock_file(application, "pictures"), target, cache, keep=("*",)),
+        signatures=_wheel_layer(lock_file(application, "signatures"), target, cache, keep=("*",)),
+        accounting=_wheel_layer(lock_file(application, "accounting"), target, cache, keep=ACCOUNTING_PARTS),
+        code=_code_layer(application, target, cache),
+    )
+
+
+def lock_file(application: Path, layer: str) -> Path:
+    """Return the lock file of a layer of wheels."""
+    return application / "requirements" / f"layer-{layer}.lock"
+
+
+def slim(names: Iterable[str], keep: tuple[str, ...]) -> Iterator[str]:
+    """Return those of `names` that belong in a layer. Exact matches in `keep` are never dropped."""
+    dropped = [pattern for pattern in DROPPED if pattern not in keep]
+    for name in names:
+        if any(fnmatchcase(name, pattern) for pattern in keep) and not any(
+            fnmatchcase(name, pattern) for pattern in dropped
+        ):
+            yield name
+
+
+def _wheel_layer(lock: Path, target: Target, cache: Path, keep: tuple[str, ...]) -> Path:
+    layer = lock.stem.removeprefix("layer-")
+    archive = cache / f"{layer}-{target.name}-{target.architecture}-py{target.python}-{_key(lock, target)}.zip"
+    if archive.exists():
+        return archive
+    sys.stderr.write(f"edgetrain: building layer {layer} for {target.name} ({target.architecture}, {target.runtime})\n")
+    with tempfile.TemporaryDirectory(prefix="edgetrain-layer-") as scratch:
+        folder = Path(scratch)
+        install(lock, target, folder)
+        files = _files(folder)
+        kept = set(slim(files, keep))
+        absent = [part for part in keep if not any(fnmatchcase(name, part) for name in kept)]
+        if absent:
+            raise LayerBuildFailed(f"{lock.name}: its wheels lack {', '.join(absent)}: see RUNTIME_PARTS in {__file__}")
+        write_zip({SITE + name: path.read_bytes() for name, path in files.items() if name in kept}, archive)
+    return archive
+
+
+def _code_layer(application: Path, target: Target, cache: Path) -> Path:
+    root = root_of(application, "edgetrain/") / "edgetrain"
+    missing = [name for name in CODE_MODULES if not (root / f"{name}.py").is_file()]
+    missing += [name for name in CODE_PACKAGES if not (root / name / "__init__.py").is_file()]
+    if missing:
+        raise LayerBuildFailed(f"edgetrain lacks {', '.join(missing)}: the functions import them")
+    sources = [root / f"{name}.py" for name in CODE_MODULES]
+    for package in CODE_PACKAGES:
+        sources += (root / package).rglob("*.py")
+    entries = {f"{SITE}edgetrain/{path.relative_to(root).as_posix()}": path.read_bytes() for path in sources}
+    engine = engine_library(target.architecture, application)
+    if engine is not None:
+        entries[f"{SITE}edgetrain/runtime/native/libraries/{engine.name}"] = engine.read_bytes()
+    archive = cache / f"code-{digest(entries)[:16]}.zip"
+    if not archive.exists():
+        write_zip(entries, archive)
+    return archive
+
+
+def _files(folder: Path) -> Mapping[str, Path]:
+    return {path.relative_to(folder).as_posix(): path for path in folder.rglob("*") if path.is_file()}
+
+
+def _key(lock: Path, target: Target) -> str:
+    """Return everything that determines a layer of wheels: the lock file, this builder, the target."""
+    machine = sysconfig.get_platform() if target.name == "host" else ""
+    total = hashlib.sha256(repr((target, machine)).encode())
+    for source in (lock, *sorted(Path(__file__).parent.glob("*.py"))):
+        total.update(source.read_bytes())
+    return total.hexdigest()[:16]

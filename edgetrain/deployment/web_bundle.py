@@ -1,0 +1,74 @@
+"""Builds the web app, and rebuilds it when its sources have changed."""
+
+import hashlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Final
+
+from edgetrain.deployment.npm import INSTALLED, LOCK, run_npm
+from edgetrain.errors import UsageError
+from edgetrain.support.locks import locked
+
+WEB: Final = "web"
+DIST: Final = "dist"
+#: File in the built web app with the SHA-256 of the sources; builds by other means do not have it.
+STAMP: Final = ".sources"
+#: Folders of `web/` that are not sources.
+OTHERS: Final = frozenset({"node_modules", DIST, "tests", "coverage"})
+
+Progress = Callable[[str], None]
+
+
+def web_bundle(project: Path, progress: Progress) -> Path:
+    """Return the folder of the built web app, after building it if its sources have changed.
+
+    Raises:
+        UsageError: the application has no `web/`.
+        NodeMissing: the build needs Node.js and npm, which are not installed.
+        BuildFailed: installing the packages or the build failed.
+    """
+    web = project / WEB
+    if not (web / "package.json").is_file():
+        raise UsageError(f"{project} has no {WEB}/package.json: expected the folder of a web app")
+    wanted = source_hash(web)
+    if _is_built(web, wanted):
+        return web / DIST
+    with locked(web / LOCK):
+        if not _is_built(web, wanted):
+            _build(web, progress)
+            (web / DIST / STAMP).write_text(wanted + "\n")
+    return web / DIST
+
+
+def _is_built(web: Path, wanted: str) -> bool:
+    stamp = web / DIST / STAMP
+    return stamp.is_file() and stamp.read_text().strip() == wanted
+
+
+def _build(web: Path, progress: Progress) -> None:
+    if not _is_installed(web):
+        progress("installing the web app's packages (only after changes)")
+        run_npm(web, "ci", "--omit=dev")
+    progress("building the web app (only after changes)")
+    run_npm(web, "run", "build")
+
+
+def source_hash(web: Path) -> str:
+    """Return the SHA-256 (hex) of the names and contents of all sources."""
+    total = hashlib.sha256()
+    for path in _sources(web):
+        for part in (path.relative_to(web).as_posix().encode(), path.read_bytes()):
+            total.update(len(part).to_bytes(8, "big"))
+            total.update(part)
+    return total.hexdigest()
+
+
+def _sources(web: Path) -> Iterator[Path]:
+    tops = sorted(path for path in web.iterdir() if path.name not in OTHERS and not path.name.startswith("."))
+    for top in tops:
+        yield from sorted(path for path in top.rglob("*") if path.is_file()) if top.is_dir() else (top,)
+
+
+def _is_installed(web: Path) -> bool:
+    installed = web / INSTALLED
+    return installed.is_file() and installed.stat().st_mtime >= (web / LOCK).stat().st_mtime

@@ -1,0 +1,237 @@
+"""Call the API's routes below `/device`."""
+
+import base64
+import json
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from email.utils import parsedate_to_datetime
+from typing import Any, Final, TypeVar
+from urllib.parse import quote, urlencode
+
+from pydantic import ValidationError
+
+from edgetrain import limits
+from edgetrain.contracts import (
+    Availability,
+    Contract,
+    DeviceModel,
+    DeviceReport,
+    Enrolment,
+    EnrolmentRequest,
+    Heartbeat,
+    Ticket,
+    UpdateOffer,
+    UpdateReply,
+    Upload,
+)
+from edgetrain.device.http import Answer, Http
+from edgetrain.device.identity import Identity
+from edgetrain.device.queue import Sighting
+from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
+from edgetrain.fleet.purposes import Purpose
+from edgetrain.fleet.tokens import new_token
+from edgetrain.support.p256 import PrivateKey, public_pem
+
+Reply = TypeVar("Reply", bound=Contract)
+JSON: Final = {"Content-Type": "application/json"}
+REFUSED: Final = frozenset({401, 403})
+#: A token is replaced this long before it expires.
+SPARE_SECONDS: Final = limits.DEVICE_TOKEN_SECONDS / 5
+#: If a device's clock differs by more than this, the API's clock is used: many devices have no battery for theirs.
+TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
+CONFLICT: Final = 409
+#: The API's error code if the same token has changed something before.
+TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
+#: S3's status for an upload to an existing name: the first upload arrived, but its answer was lost.
+STORED_BEFORE: Final = 412
+
+
+@dataclass(frozen=True)
+class Told:
+    """The version that the API assigns to a device; `model` is None if it is unchanged, or there is none yet (then `etag` is empty)."""
+
+    model: DeviceModel | None
+    etag: str
+
+
+@dataclass(frozen=True)
+class NextTask:
+    """A ticket, or the seconds until the next request and the condition that the device `waits_for` (power, network, idle)."""
+
+    ticket: Ticket | None
+    seconds: float = 0
+    waits_for: str = ""
+
+
+class DeviceApi:
+    """The API as seen by one device."""
+
+    def __init__(
+        self, identity: Identity, key: PrivateKey, http: Http, *, clock: Callable[[], float] = time.time
+    ) -> None:
+        self._identity, self._key, self._http, self._clock = identity, key, http, clock
+        self._ahead = 0.0  # how far the API's clock is ahead of ours
+        self._kept: tuple[str, float] = ("", 0.0)  # the token for reading requests, and the time until which it is used
+
+    def model(self, task: str, etag: str) -> Told:
+        """Return the version to run for a task; `etag` is from the previous answer.
+
+        Raises:
+            ApiUnavailable: there is no answer now.
+            DeviceRefused: the device is not accepted.
+            ApiRefused: a device cannot interpret the answer.
+        """
+        known = {"If-None-Match": etag} if etag else {}
+        reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, known)
+        if reply.status == 304:
+            return Told(None, etag)
+        if reply.status == 404:
+            return Told(None, "")
+        return Told(self._read(DeviceModel, _done(reply)), reply.headers.get("etag", ""))
+
+    def report(self, report: DeviceReport) -> None:
+        """Report the device's state. Raises as `model` does."""
+        _done(self._call("POST", "/device/reports", report.model_dump_json().encode(), JSON))
+
+    def feedback(self, sighting: Sighting, picture: bytes) -> None:
+        """Send a picture with its detections. Raises as `model` does."""
+        body = {
+            "file": base64.b64encode(picture).decode(),
+            "task": sighting.task,
+            "version": str(sighting.version),
+            "objects": sighting.objects,
+        }
+        _done(self._call("POST", "/device/feedback", json.dumps(body).encode(), JSON))
+
+    def file(self, url: str) -> Iterator[bytes]:
+        """Download a model's file in pieces.
+
+        Raises:
+            ApiUnavailable: the download fails or is incomplete.
+        """
+        return self._http.pieces(url)
+
+    # --- training
+
+    def next_task(self, task: str, availability: Availability) -> NextTask:
+        """Ask for training work. Raises as `model` does."""
+        values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
+        reply = _done(self._call("GET", f"/device/tasks/next?{urlencode({'task': task, **values})}", None, {}))
+        if reply.status != 204:
+            return NextTask(self._read(Ticket, reply))
+        retry_after = reply.headers.get("retry-after", "")
+        seconds = float(retry_after) if retry_after.isdecimal() else limits.DEVICE_POLL_SECONDS
+        return NextTask(None, seconds, reply.headers.get("x-waits-for", ""))
+
+    def heartbeat(self, ticket: Ticket) -> None:
+        """Report that training continues. Raises as `model` does."""
+        body = Heartbeat(ticket=ticket.ticket).model_dump_json().encode()
+        _done(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/heartbeat", body, JSON))
+
+    def offer(self, ticket: Ticket, offer: UpdateOffer) -> UpdateReply:
+        """Offer an update: the answer says that it counts, or where to upload it first. Raises as `model` does."""
+        body = offer.model_dump_json().encode()
+        path = f"/device/rounds/{quote(ticket.round_id, safe='')}/updates"
+        return self._read(UpdateReply, _done(self._call("POST", path, body, JSON)))
+
+    def upload(self, upload: Upload, body: bytes) -> None:
+        """Upload an update to the URL that the API returned.
+
+        Raises:
+            ApiUnavailable: it did not arrive; the answer to a new offer shows whether to retry.
+        """
+        status = self._http.request("PUT", upload.url, upload.headers, body).status
+        if not 200 <= status < 300 and status != STORED_BEFORE:
+            raise ApiUnavailable(f"the upload failed with status {status}")
+
+    # --- all of it
+
+    def _read(self, kind: type[Reply], reply: Answer) -> Reply:
+        try:
+            return kind.model_validate_json(reply.body)
+        except ValidationError as error:
+            raise ApiRefused(f"{self._identity.api} is not an Edgetrain API") from error
+
+    def _call(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+        """Send one request; repeat it once if it was refused because of this device's clock, or if its token was used already.
+
+        A request may arrive twice, by accident or as a replay. That must not stop the device: with a new token it learns the outcome of the
+        first.
+        """
+        reply = self._send(method, path, body, headers)
+        if (reply.status in REFUSED and self._set_clock(reply)) or _was_used(reply):
+            reply = self._send(method, path, body, headers)
+        if reply.status in REFUSED and not _problem(reply.body)[0]:  # API Gateway's own errors have no code
+            raise DeviceRefused(
+                f"the API rejects this device ({reply.status}): it was revoked, or {self._identity.api} belongs to another "
+                "deployment"
+            )
+        return reply
+
+    def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
+        token = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}"}
+        return self._http.request(method, self._identity.api + path, {**headers, **token}, body)
+
+    def _token(self, *, fresh: bool) -> str:
+        """Return a token. Each changing request needs a new one (`fresh`); reading requests share one until shortly before it expires."""
+        now = self._clock() + self._ahead
+        if not fresh and now < self._kept[1]:
+            return self._kept[0]
+        purpose: Purpose = "change" if fresh else "read"
+        token = new_token(self._key, self._identity.device, self._identity.audience, now, purpose)
+        if not fresh:
+            self._kept = token, now + limits.DEVICE_TOKEN_SECONDS - SPARE_SECONDS
+        return token
+
+    def _set_clock(self, reply: Answer) -> bool:
+        """Adopt the API's clock and return whether that makes a difference."""
+        try:
+            ahead = parsedate_to_datetime(reply.headers.get("date", "")).timestamp() - self._clock()
+        except ValueError:
+            return False
+        if abs(ahead - self._ahead) < TRUSTED_SECONDS:
+            return False
+        self._ahead, self._kept = ahead, ("", 0.0)
+        return True
+
+
+def enrol(http: Http, api: str, code: str, key: PrivateKey) -> Enrolment:
+    """Send the public key and return the API's enrolment of this device.
+
+    Raises:
+        ApiRefused: the code is not valid.
+        ApiUnavailable: there is no answer now.
+    """
+    body = EnrolmentRequest(code=code, public_key=public_pem(key.public_key())).model_dump_json().encode()
+    reply = _done(http.request("POST", f"{api}/device/enrolment", JSON, body))
+    try:
+        return Enrolment.model_validate_json(reply.body)
+    except ValidationError as error:
+        raise ApiRefused(f"{api} is not an Edgetrain API") from error
+
+
+def _done(reply: Answer) -> Answer:
+    """Return the answer if the request succeeded, otherwise raise its error."""
+    if 200 <= reply.status < 300:
+        return reply
+    code, reason = _problem(reply.body)
+    if reply.status == 429 or reply.status >= 500:
+        raise ApiUnavailable(f"the API is temporarily unavailable ({reply.status}: {reason})")
+    raise ApiRefused(f"the API refused the request ({reply.status}): {reason}", code=code)
+
+
+def _was_used(reply: Answer) -> bool:
+    """Return whether the request's token has changed something before."""
+    return reply.status == CONFLICT and _problem(reply.body)[0] == TOKEN_USED
+
+
+def _problem(body: bytes) -> tuple[str, str]:
+    """Return the code and message of an error; errors of API Gateway have no code."""
+    try:
+        problem: Any = json.loads(body)
+        if "error" in problem:
+            return str(problem["error"]["code"]), str(problem["error"]["message"])
+        return "", str(problem["message"])
+    except (ValueError, LookupError, TypeError):
+        return "", "no reason given"

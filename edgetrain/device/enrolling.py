@@ -1,0 +1,34 @@
+"""Enrol a device in a deployment."""
+
+from pathlib import Path
+
+from edgetrain.device.api import enrol
+from edgetrain.device.disk import Disk
+from edgetrain.device.http import Http
+from edgetrain.device.identity import IDENTITY_FILE, Identity, checked_api, device_key, write_identity
+from edgetrain.errors import ApiRefused, UsageError
+from edgetrain.fleet.codes import is_publisher, secret_of
+from edgetrain.support.p256 import read_public
+
+
+def join(folder: Path, api: str, code: str, http: Http, disk: Disk) -> Identity:
+    """Create a key in `folder`, send its public part, and store the device's identity. After an interruption, repeat the same call.
+
+    Raises:
+        UsageError: the URL or the code is malformed, or the folder already belongs to a device.
+        ApiRefused: the code is not valid, or the API's publisher key does not match the code.
+        ApiUnavailable: the API does not answer.
+    """
+    address, secret = checked_api(api), secret_of(code)
+    if (folder / IDENTITY_FILE).exists():
+        raise UsageError(
+            f"{folder} already belongs to an enrolled device: choose another --folder, or delete this one to start again"
+        )
+    enrolment = enrol(http, address, secret, device_key(folder, disk))
+    if not is_publisher(code, read_public(enrolment.publisher_key)):
+        raise ApiRefused(
+            f"{address} returned a publisher key that does not match the code: the connection may be intercepted"
+        )
+    identity = Identity(**enrolment.model_dump(), api=address)
+    write_identity(folder, identity, disk)
+    return identity

@@ -1,0 +1,42 @@
+"""Cache the files that tickets name under their SHA-256, so that an unchanged program is downloaded once."""
+
+import hashlib
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from edgetrain.contracts import TaskFile
+from edgetrain.device.disk import Disk, replace_file
+from edgetrain.device.http import checked
+
+
+class KeptFiles:
+    """The cached files in one folder."""
+
+    def __init__(self, folder: Path, disk: Disk, download: Callable[[str], Iterable[bytes]]) -> None:
+        self._folder, self._disk, self._download = folder, disk, download
+        folder.mkdir(parents=True, exist_ok=True)
+
+    def read(self, file: TaskFile) -> bytes:
+        """Return the file's bytes, from the disk or the network.
+
+        Raises:
+            ApiUnavailable: the download failed, or has other content.
+        """
+        path = self._folder / file.sha256
+        try:
+            body = path.read_bytes()
+        except FileNotFoundError:
+            body = b""
+        if hashlib.sha256(body).hexdigest() != file.sha256:
+            body = b"".join(checked(self._download(file.url), "a file of the task", file.size, file.sha256))
+            with suppress(OSError):  # if the disk is full, the file is downloaded again next time
+                replace_file(self._disk, path, body)
+        return body
+
+    def sweep(self, keep: Iterable[TaskFile]) -> None:
+        """Remove all files except these."""
+        kept = {file.sha256 for file in keep}
+        for path in self._folder.iterdir():
+            if path.name not in kept:
+                self._disk.remove(path)

@@ -1,0 +1,93 @@
+"""HTTP for devices: short answers as a whole, files in pieces. Redirects are not followed, because a token is for one host."""
+
+import hashlib
+import io
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+import urllib3
+
+from edgetrain import limits
+from edgetrain.errors import ApiUnavailable
+from edgetrain.support.proxies import pools
+
+CONNECT_SECONDS: Final = 10
+#: Slightly longer than API Gateway's own time-out; for files, the time between two pieces.
+READ_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS + 5
+PIECE_BYTES: Final = 256 * limits.KIB
+#: Connections to one host: a training client sends heartbeats from a second thread.
+CONNECTIONS: Final = 2
+
+
+@dataclass(frozen=True)
+class Answer:
+    """An HTTP answer. Header names are lower-case."""
+
+    status: int
+    headers: Mapping[str, str]
+    body: bytes
+
+
+class Http(Protocol):
+    """The network. Both methods raise `ApiUnavailable` if there is no complete answer."""
+
+    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
+        """Send one request and return the whole answer, whatever its status."""
+        ...
+
+    def pieces(self, url: str) -> Iterator[bytes]:
+        """Download the content of a URL in pieces."""
+        ...
+
+
+class UrllibHttp:
+    """The real network."""
+
+    def __init__(self) -> None:
+        timeout = urllib3.Timeout(connect=CONNECT_SECONDS, read=READ_SECONDS)
+        self._pool_to = pools(timeout=timeout, retries=False, maxsize=CONNECTIONS)
+
+    def request(self, method: str, url: str, headers: Mapping[str, str], body: bytes | None) -> Answer:
+        """See `Http`. The body is sent as a file, in blocks, so that `CONNECT_SECONDS` limits each block and not the whole body."""
+        length = {} if body is None else {"Content-Length": str(len(body))}
+        blocks = None if body is None else io.BytesIO(body)
+        try:
+            reply = self._pool_to(url).request(method, url, headers={**headers, **length}, body=blocks, redirect=False)
+        except urllib3.exceptions.HTTPError as error:
+            raise ApiUnavailable(f"{_host(url)} does not respond: {type(error).__name__}") from error
+        return Answer(reply.status, {name.lower(): value for name, value in reply.headers.items()}, reply.data)
+
+    def pieces(self, url: str) -> Iterator[bytes]:
+        """See `Http`. A presigned URL is a secret, so no error message contains it."""
+        try:
+            reply = self._pool_to(url).request("GET", url, preload_content=False, redirect=False)
+            try:
+                if reply.status != 200:
+                    raise ApiUnavailable(f"{_host(url)} returned status {reply.status} instead of a file")
+                yield from reply.stream(PIECE_BYTES)
+            finally:
+                reply.close()
+        except urllib3.exceptions.HTTPError as error:
+            raise ApiUnavailable(f"the download from {_host(url)} was interrupted: {type(error).__name__}") from error
+
+
+def checked(pieces: Iterable[bytes], name: str, size: int, sha256: str) -> Iterator[bytes]:
+    """Yield the pieces and check their size and SHA-256.
+
+    Raises:
+        ApiUnavailable: the content is not this file's; raised at the latest after the last piece.
+    """
+    digest, come = hashlib.sha256(), 0
+    for piece in pieces:
+        digest.update(piece)
+        come += len(piece)
+        if come > size:
+            break
+        yield piece
+    if come != size or digest.hexdigest() != sha256:
+        raise ApiUnavailable(f"{name} does not match its SHA-256 {sha256}")
+
+
+def _host(url: str) -> str:
+    return urllib3.util.parse_url(url).host or "that address"

@@ -1,0 +1,58 @@
+"""Read the state of this machine from Linux; rounds select clients by it."""
+
+import os
+from collections.abc import Callable, Collection, Iterator
+from pathlib import Path
+from typing import Final
+
+from edgetrain.contracts import Availability
+from edgetrain.device.conditions import Condition
+
+SUPPLIES: Final = Path("/sys/class/power_supply")
+#: Linux's state of a battery -> whether the machine is on mains power. `Unknown` says neither.
+CHARGING: Final = {"Charging": True, "Full": True, "Not charging": True, "Discharging": False}
+
+
+class Machine:
+    """This machine."""
+
+    def __init__(self, supplies: Path = SUPPLIES, load: Callable[[], tuple[float, ...]] = os.getloadavg) -> None:
+        """`load` returns the average number of runnable programs, beginning with that of the last minute."""
+        self._supplies, self._load = supplies, load
+
+    def availability(self, examples: int) -> Availability:
+        """Return what is known; a machine without a battery reports no battery."""
+        levels, charging = [], []
+        for battery in self._batteries():
+            level = _text(battery / "capacity")
+            if level.isdecimal():
+                levels.append(min(int(level), 100) / 100)
+            charging.append(CHARGING.get(_text(battery / "status")))
+        known = [state for state in charging if state is not None]
+        return Availability(
+            examples=examples,
+            battery=sum(levels) / len(levels) if levels else None,
+            charging=all(known) if known else None,
+        )
+
+    def lacks(self, wanted: Collection[Condition], availability: Availability) -> Condition | None:
+        """Return the first condition that is not met. A machine without a battery is always on mains power."""
+        if Condition.CHARGING in wanted and availability.charging is False:
+            return Condition.CHARGING
+        if Condition.IDLE in wanted and self._load()[0] >= (os.cpu_count() or 1):
+            return Condition.IDLE
+        return None
+
+    def _batteries(self) -> Iterator[Path]:
+        """Yield the machine's own batteries, and not those of a mouse."""
+        for supply in sorted(self._supplies.glob("*")):
+            if _text(supply / "type") == "Battery" and _text(supply / "scope") != "Device":
+                yield supply
+
+
+def _text(file: Path) -> str:
+    """Return a driver's value, or an empty string: some drivers lack some files, and a battery can be removed."""
+    try:
+        return file.read_text().strip()
+    except OSError:
+        return ""

@@ -1,0 +1,234 @@
+"""Manage the versions of a task on this device: update them, test them before use, and fall back if one fails.
+
+The state on the disk (`edgetrain.device.state`) decides what runs. It changes in one write, after the release that it names is complete and
+before the one that it no longer names is removed. So a version can run after an interruption at any moment.
+"""
+
+import threading
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+from edgetrain import limits
+from edgetrain.contracts import DeviceModel, GoldenTest, VersionFailure
+from edgetrain.detection.detections import Detection
+from edgetrain.detection.pictures import Rgb
+from edgetrain.device.api import Told
+from edgetrain.device.disk import Disk
+from edgetrain.device.memory import usable_memory
+from edgetrain.device.offers import Offer, checked_offer, checked_order
+from edgetrain.device.releases import Releases
+from edgetrain.device.state import State, StateFile, Trial
+from edgetrain.errors import EdgetrainError, ModelDiverged, ReleaseRefused, SelfTestFailed
+from edgetrain.support.p256 import PublicKey
+
+CRASHED: Final = f"the program crashed {limits.DEVICE_TRIAL_STARTS} times while testing this version"
+
+
+class Finder(Protocol):
+    """A loaded detector."""
+
+    def detect(self, rgb: Rgb) -> tuple[Detection, ...]:
+        """Return the objects in a picture."""
+        ...
+
+
+#: Loads a release's folder and runs its manifest's test; raises `SelfTestFailed`.
+Load = Callable[[Path, GoldenTest | None], Finder]
+#: Downloads the file at a URL.
+Download = Callable[[str], Iterable[bytes]]
+
+
+@dataclass(frozen=True)
+class Running:
+    """The version that runs."""
+
+    version: int
+    release: str
+    finder: Finder
+
+
+class Models:
+    """The versions of one task. One thread may update them while another detects objects."""
+
+    def __init__(self, folder: Path, task: str, publisher: PublicKey, load: Load, disk: Disk) -> None:
+        """Start the version that ran last, or the previous one if that is damaged or fails. Only this task may use `folder`."""
+        self._task, self._publisher, self._load = task, publisher, load
+        self._lock = threading.RLock()
+        self._releases = Releases(folder / "versions", disk)
+        self._file = StateFile(folder, disk)
+        self._errors = self._proofs = 0
+        self.running: Running | None = None
+        self._start()
+
+    @property
+    def state(self) -> State:
+        """Return the stored state."""
+        return self._file.state
+
+    # --- updating
+
+    def update(self, assigned: Told, download: Download) -> str | None:
+        """Follow the API's answer; return a message if something changed.
+
+        Raises:
+            ReleaseRefused: the order is not signed by the publisher, or is out of date; nothing changes.
+            ApiUnavailable: a download failed; try again later.
+            OSError: the disk is full or broken. The running version continues.
+        """
+        if assigned.model is None:
+            return None
+        seen = self.state.sequence, self.state.order_sha256
+        order = checked_order(assigned.model, self._task, self._publisher, seen)
+        followed = {
+            "sequence": order.body.sequence,
+            "order_sha256": order.sha256,
+            "etag": assigned.etag,
+            "testing": None,
+        }
+        try:
+            offer = checked_offer(assigned.model, order, self._publisher, usable_memory())
+            return self._install(assigned.model, followed, offer, download)
+        except ReleaseRefused as error:
+            version = assigned.model.version
+            failure = _failure(version, order.body.sequence, str(error))
+            self._change(**followed, failure=failure)
+            self._sweep()
+            return f"rejected version {version}: {error}"
+
+    def _install(self, model: DeviceModel, followed: dict[str, Any], offer: Offer, download: Download) -> str | None:
+        if self.running is not None and self.running.release == offer.release:
+            self._change(**followed)
+            return None
+        self._releases.fetch(offer, download)
+        finder = self._tested(offer.release, offer.manifest.golden)
+        with self._lock:
+            before = self.running
+            # After a roll-back the device must not return to the version that was withdrawn.
+            fallback = before.release if before is not None and before.version < model.version else None
+            self._change(
+                **followed,
+                running=offer.release,
+                fallback=fallback,
+                trial=Trial(release=offer.release, starts=1),
+                failure=None,
+            )
+            self._run(Running(model.version, offer.release, finder))
+        self._sweep()
+        return f"version {model.version} runs"
+
+    def _tested(self, release: str, golden: GoldenTest | None) -> Finder:
+        """Load and test the detector. If the program ends during the test, the test is repeated a few times."""
+        testing = self.state.testing
+        starts = testing.starts + 1 if testing is not None and testing.release == release else 1
+        if starts > limits.DEVICE_TRIAL_STARTS:
+            raise SelfTestFailed(CRASHED)
+        self._change(testing=Trial(release=release, starts=starts))
+        return self._load(self._releases.path(release), golden)
+
+    def _sweep(self) -> None:
+        with self._lock:
+            state = self.state
+            tested = None if state.testing is None else state.testing.release
+            self._releases.sweep([state.running, state.fallback, tested])
+
+    # --- detection
+
+    def find(self, rgb: Rgb) -> tuple[int, tuple[Detection, ...]] | None:
+        """Return the running version and its detections in a picture; None if no version runs.
+
+        Raises:
+            ModelDiverged: the detector failed. After repeated failures the previous version takes over.
+        """
+        running = self.running
+        if running is None:
+            return None
+        try:
+            detections = running.finder.detect(rgb)
+        except (EdgetrainError, RuntimeError, ValueError, MemoryError) as error:
+            self._erred(running, str(error))
+            raise ModelDiverged(f"version {running.version} failed: {error}") from error
+        self._proved(running)
+        return running.version, detections
+
+    def close(self) -> None:
+        """Record a regular end of the program, so that it does not count against a version on trial."""
+        with self._lock:
+            trial = self.state.trial
+            if trial is not None and trial.starts:
+                self._file.remember(self.state.model_copy(update={"trial": trial.model_copy(update={"starts": 0})}))
+
+    def _proved(self, running: Running) -> None:
+        with self._lock:
+            if self.running is not running:  # another version replaced it meanwhile
+                return
+            self._errors = 0
+            self._proofs += 1
+            if self._proofs == limits.DEVICE_TRIAL_PICTURES:
+                self._file.remember(self.state.model_copy(update={"trial": None}))
+
+    def _erred(self, running: Running, reason: str) -> None:
+        with self._lock:
+            if self.running is not running:
+                return
+            self._errors += 1
+            if self._errors >= limits.DEVICE_ERRORS_IN_ROW:
+                self._fall_back(f"{self._errors} pictures in a row failed: {reason}")
+
+    # --- falling back
+
+    def _start(self) -> None:
+        """Load the version that ran when the program ended."""
+        state = self.state
+        trial = state.trial
+        if trial is not None and trial.starts >= limits.DEVICE_TRIAL_STARTS and state.fallback is not None:
+            self._fall_back(CRASHED)
+        elif state.running is not None:
+            if trial is not None:
+                again = trial.model_copy(update={"starts": trial.starts + 1})
+                self._file.remember(state.model_copy(update={"trial": again}))
+            self._load_or_fall_back(state.running)
+        self._sweep()
+
+    def _load_or_fall_back(self, release: str) -> None:
+        manifest = self._releases.manifest(release)
+        if manifest is None:  # a disk error: the release is downloaded again
+            self._file.remember(self.state.model_copy(update={"etag": ""}))
+            self._fall_back(None)
+            return
+        try:
+            self._run(Running(manifest.version, release, self._load(self._releases.path(release), manifest.golden)))
+        except SelfTestFailed as error:
+            self._fall_back(str(error))
+
+    def _fall_back(self, reason: str | None) -> None:
+        """Run the previous version. If there is none, continue with the current one, or with none until the API assigns one.
+
+        `reason` is reported to the API as the cause of the version's failure; None: the version is not at fault.
+        """
+        state = self.state
+        changes: dict[str, Any] = {}
+        if reason is not None and state.running is not None and state.sequence:
+            changes["failure"] = _failure(int(state.running.partition("-")[0]), state.sequence, reason)
+        if state.fallback is not None:
+            self.running = None
+            changes |= {"running": state.fallback, "fallback": None, "trial": None}
+        elif self.running is None:
+            changes |= {"running": None, "trial": None, "etag": ""}
+        self._file.remember(state.model_copy(update=changes))
+        self._errors = 0
+        if state.fallback is not None:
+            self._load_or_fall_back(state.fallback)
+
+    def _run(self, running: Running) -> None:
+        self._errors = self._proofs = 0
+        self.running = running
+
+    def _change(self, **changes: Any) -> None:
+        with self._lock:
+            self._file.write(self.state.model_copy(update=changes))
+
+
+def _failure(version: int, sequence: int, reason: str) -> VersionFailure:
+    return VersionFailure(version=version, sequence=sequence, reason=reason[: limits.DEVICE_REASON_CHARACTERS])

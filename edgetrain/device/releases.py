@@ -1,0 +1,81 @@
+"""Store the versions of a task on the device's disk. Each is a folder that appears only when it is complete."""
+
+import hashlib
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Final
+
+from pydantic import ValidationError
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest
+from edgetrain.device.disk import UNFINISHED, Disk, write_file
+from edgetrain.device.http import checked
+from edgetrain.device.offers import Offer, wanted_files
+from edgetrain.errors import ApiUnavailable, ReleaseRefused
+
+READ_BYTES: Final = 1 << 20
+
+
+class Releases:
+    """The versions in one folder."""
+
+    def __init__(self, folder: Path, disk: Disk) -> None:
+        self._folder, self._disk = folder, disk
+        folder.mkdir(parents=True, exist_ok=True)
+
+    def path(self, release: str) -> Path:
+        """Return the folder of a release."""
+        return self._folder / release
+
+    def manifest(self, release: str) -> Manifest | None:
+        """Return the release's manifest; None if one of its files is missing or damaged."""
+        folder = self.path(release)
+        try:
+            manifest = Manifest.model_validate_json((folder / keys.MANIFEST_FILE).read_bytes())
+            intact = all(_digest(folder / entry.name) == entry.sha256 for entry in wanted_files(manifest))
+        except (OSError, ValidationError, ReleaseRefused):
+            return None
+        return manifest if intact else None
+
+    def fetch(self, offer: Offer, download: Callable[[str], Iterable[bytes]]) -> None:
+        """Download a version unless it exists. The manifest, and then the folder's final name, are written last.
+
+        Raises:
+            ApiUnavailable: a download failed, or differs from the manifest.
+            OSError: the disk is full or broken. No part of the version remains.
+        """
+        if self.manifest(offer.release) is not None:
+            return
+        target = self.path(offer.release)
+        unfinished = target.with_name(target.name + UNFINISHED)
+        self._disk.remove(unfinished)
+        self._disk.remove(target)
+        try:
+            unfinished.mkdir()
+            for entry, url in offer.files:
+                write_file(
+                    self._disk, unfinished / entry.name, checked(download(url), entry.name, entry.size, entry.sha256)
+                )
+            write_file(self._disk, unfinished / keys.MANIFEST_FILE, [offer.manifest_body])
+            self._disk.sync_folder(unfinished)
+            self._disk.replace(unfinished, target)
+        except (OSError, ApiUnavailable):
+            self._disk.remove(unfinished)
+            raise
+        self._disk.sync_folder(self._folder)
+
+    def sweep(self, keep: Iterable[str | None]) -> None:
+        """Remove all releases except these, and incomplete downloads."""
+        kept = set(keep)
+        for path in self._folder.iterdir():
+            if path.name not in kept:
+                self._disk.remove(path)
+
+
+def _digest(path: Path) -> str:
+    digest = hashlib.sha256()
+    with path.open("rb") as file:
+        while piece := file.read(READ_BYTES):
+            digest.update(piece)
+    return digest.hexdigest()

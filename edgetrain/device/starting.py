@@ -1,0 +1,114 @@
+"""Create a running device from its folder."""
+
+import fcntl
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from edgetrain import keys
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.choice import Choice
+from edgetrain.device.conditions import Condition
+from edgetrain.device.data import DataFolder
+from edgetrain.device.device import Device
+from edgetrain.device.disk import Disk
+from edgetrain.device.files import KeptFiles
+from edgetrain.device.http import Http
+from edgetrain.device.identity import Identity, checked_api, read_identity
+from edgetrain.device.joining import Participant
+from edgetrain.device.machine import Machine
+from edgetrain.device.models import Models
+from edgetrain.device.queue import Queue
+from edgetrain.device.running import Pauses
+from edgetrain.device.training import RETRY_SECONDS, Contribution, Trainer
+from edgetrain.errors import UsageError
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.self_test import load_tested
+from edgetrain.support.p256 import PrivateKey
+
+
+@contextmanager
+def open_device(
+    folder: Path, task: str, *, send: str, api: str | None, http: Http, say: Callable[[str], None]
+) -> Iterator[Device]:
+    """Open the device in `folder` for one task. `send` selects the pictures to send (`Choice.of`), `api` overrides the API's URL.
+
+    Raises:
+        UsageError: a setting is invalid, or the task already runs from this folder.
+        DeviceNotEnrolled: the folder has no identity.
+    """
+    choice = Choice.of(send)
+    identity, key = _enrolled(folder, task, api)
+    disk, own = Disk(), folder / "tasks" / task
+    own.mkdir(parents=True, exist_ok=True)
+    with _alone(own / "lock", f"task {task} runs"):
+        models = Models(own, task, identity.publisher, load_tested, disk)
+        yield Device(
+            task=task,
+            api=DeviceApi(identity, key, http),
+            models=models,
+            queue=Queue(own / "queue", disk),
+            choice=choice,
+            say=say,
+            clock=time.time,
+        )
+        models.close()  # not after an error, which the version may have caused
+
+
+@contextmanager
+def open_participant(
+    folder: Path,
+    task: str,
+    data: Path,
+    *,
+    api: str | None,
+    only_when: Collection[Condition],
+    mask_keeper: str | None = None,
+    http: Http,
+    tell: Callable[[Contribution], None],
+    say: Callable[[str], None],
+) -> Iterator[Participant]:
+    """Open the device in `folder` as a client that trains a task on the examples in `data`.
+
+    Raises:
+        UsageError: a setting is invalid, or the task is already being trained from this folder.
+        DataFileInvalid: the examples are invalid.
+        DeviceNotEnrolled: the folder has no identity.
+    """
+    examples = DataFolder(data, say)
+    client = DeviceApi(*_enrolled(folder, task, api), http)
+    own = folder / "training" / task
+    own.mkdir(parents=True, exist_ok=True)
+    with _alone(own / "lock", f"task {task} is being trained"):
+        files = KeptFiles(own / "files", Disk(), client.file)
+        yield Participant(
+            task=task,
+            api=client,
+            data=examples,
+            trainer=Trainer(client, examples, files, TrainingProgram, mask_keeper=mask_keeper),
+            machine=Machine(),
+            only_when=only_when,
+            tell=tell,
+            say=say,
+            pauses=Pauses(RETRY_SECONDS),
+        )
+
+
+def _enrolled(folder: Path, task: str, api: str | None) -> tuple[Identity, PrivateKey]:
+    """Return the device's identity with the API's current URL, and its key."""
+    if not keys.is_id(task):
+        raise UsageError(f"the task is {task!r}: expected 1 to 64 of A-Z a-z 0-9 - _")
+    identity, key = read_identity(folder)
+    return identity if api is None else identity.model_copy(update={"api": checked_api(api)}), key
+
+
+@contextmanager
+def _alone(file: Path, what: str) -> Iterator[None]:
+    """Keep other processes from doing the same in this folder. The lock ends with the process, however that ends."""
+    with file.open("w") as handle:
+        try:
+            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            raise UsageError(f"{what} on this device already") from error
+        yield

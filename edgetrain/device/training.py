@@ -1,0 +1,188 @@
+"""Take part in one round as a device: download the model, train, and upload the update."""
+
+import hashlib
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final, Literal, TypeVar
+
+import numpy as np
+from pydantic import ValidationError
+
+from edgetrain import limits
+from edgetrain.contracts import TaskSpec, Ticket, UpdateOffer
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.data import DataFolder
+from edgetrain.device.files import KeptFiles
+from edgetrain.device.heartbeats import Heartbeats
+from edgetrain.device.running import Pauses
+from edgetrain.errors import ApiRefused, ApiUnavailable, DataInvalid, ProgramInvalid, UpdateLate, UpdateRefused
+from edgetrain.federated import weights
+from edgetrain.runtime.examples import FloatArray, IntArray
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.updates import Assignment, Tensors, TrainedUpdate, make_update
+
+#: Pause before the first retry while the network is down; it doubles.
+RETRY_SECONDS: Final = 1.0
+#: The longest pause, in seconds, between retries of an upload: a round is waiting for it.
+LONGEST_PAUSE: Final = 60
+#: The API's code for an update that arrives after its round has ended.
+LATE: Final = "update_late"
+Result = TypeVar("Result")
+
+
+@dataclass
+class Contribution:
+    """The outcome of a round on this device. `reason` is empty if the update counts."""
+
+    run_id: str
+    round: int
+    state: Literal["counted", "late", "refused"] = "counted"
+    reason: str = ""
+    num_examples: int = 0
+    loss: float | None = None
+    #: Uploaded bytes.
+    sent: int = 0
+    seconds: float = 0.0
+
+
+class Trainer:
+    """Trains on the examples of one folder. `clock` must be monotonic.
+
+    `mask_keeper` is a public key. If it is given, an update leaves the device only if it is masked for this keeper, whatever a ticket says.
+    """
+
+    def __init__(
+        self,
+        api: DeviceApi,
+        data: DataFolder,
+        files: KeptFiles,
+        load: Callable[[bytes, TaskSpec], TrainingProgram],
+        *,
+        mask_keeper: str | None = None,
+        clock: Callable[[], float] = time.monotonic,
+        sleep: Callable[[float], None] = time.sleep,
+    ) -> None:
+        self._api, self._data, self._files = api, data, files
+        self._load, self._clock, self._sleep, self._mask_keeper = load, clock, sleep, mask_keeper
+        #: The last program, with the SHA-256 of its file and of its spec.
+        self._held: tuple[tuple[str, str], TrainingProgram] | None = None
+
+    def take_part(self, ticket: Ticket) -> Contribution:
+        """Do a ticket's work. A long network failure, or a round that ended early, is not an error.
+
+        Raises:
+            DataFileInvalid: the folder's examples belong to another task.
+            DeviceRefused: the API no longer accepts this device.
+        """
+        began, done = self._clock(), Contribution(ticket.run_id, ticket.round)
+        if self._mask_keeper is not None and (ticket.masks is None or ticket.masks.keeper != self._mask_keeper):
+            done.state, done.reason = (
+                "refused",
+                "the run does not mask updates for the mask keeper that this device trusts",
+            )
+            return done
+        try:
+            with Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats:
+                update = self._train(ticket, began + ticket.seconds, beats)
+                done.num_examples, done.loss, done.seconds = update.num_examples, update.loss, self._clock() - began
+                self._patiently(began + ticket.seconds, lambda: self._bring(ticket, update, done))
+        except ApiRefused as error:
+            done.state, done.reason = "late" if error.code == LATE else "refused", str(error)
+        except (ApiUnavailable, UpdateLate) as error:
+            done.state, done.reason = "late", str(error)
+        except (UpdateRefused, ProgramInvalid, DataInvalid) as error:
+            done.state, done.reason = "refused", str(error)
+        return done
+
+    def _train(self, ticket: Ticket, until: float, beats: Heartbeats) -> TrainedUpdate:
+        """Train until the work is done or the round is over."""
+        # The files' URLs expire after this time; a later request with the same ticket returns new ones.
+        program, base = self._patiently(
+            min(until, self._clock() + limits.DOWNLOAD_SECONDS), lambda: self._files_of(ticket)
+        )
+        x, y = _sample(ticket, *self._data.examples(program.spec))
+        labels = {program.spec.y[0].name: y}
+
+        def clock() -> float:
+            return self._clock() if beats.refused is None else math.inf
+
+        try:
+            return make_update(program, base, x, labels, assignment_of(ticket), deadline=until, clock=clock)
+        except UpdateLate:
+            if beats.refused is not None:
+                raise beats.refused from None
+            raise
+
+    def _files_of(self, ticket: Ticket) -> tuple[TrainingProgram, Tensors]:
+        """Return the program, loaded again only if it has changed, and the round's global model."""
+        wanted = (ticket.program.sha256, ticket.spec.sha256)
+        if self._held is None or self._held[0] != wanted:
+            body, text = self._files.read(ticket.program), self._files.read(ticket.spec)
+            try:
+                spec = TaskSpec.model_validate_json(text)
+            except ValidationError as error:
+                raise ProgramInvalid(
+                    "task.json has a format that this version of Edgetrain does not support"
+                ) from error
+            self._held = wanted, self._load(body, spec)
+        base = weights.decode(self._files.read(ticket.weights))
+        self._files.sweep((ticket.program, ticket.spec, ticket.weights))
+        return self._held[1], base
+
+    def _bring(self, ticket: Ticket, update: TrainedUpdate, done: Contribution) -> None:
+        """Offer the update, upload it, and offer it again. After a lost answer all steps are repeated: the API knows which are done."""
+        offer = UpdateOffer(
+            ticket=ticket.ticket,
+            num_examples=update.num_examples,
+            size=len(update.body),
+            sha256=hashlib.sha256(update.body).hexdigest(),
+            loss=update.loss,
+            seconds=round(done.seconds, 3),
+        )
+        reply = self._api.offer(ticket, offer)
+        if reply.upload is not None:
+            self._api.upload(reply.upload, update.body)
+            done.sent += len(update.body)
+            reply = self._api.offer(ticket, offer)
+        if not reply.counted:
+            raise ApiUnavailable("the API did not find the uploaded update")
+
+    def _patiently(self, until: float, ask: Callable[[], Result]) -> Result:
+        """Return the result of `ask`; retry while the network is down, and one last time at the end."""
+        pauses = Pauses(RETRY_SECONDS, LONGEST_PAUSE)
+        while True:
+            try:
+                return ask()
+            except ApiUnavailable:
+                left = until - self._clock()
+                if left <= 0:
+                    raise
+                self._sleep(min(pauses.after(answered=False), left))
+
+
+def assignment_of(ticket: Ticket) -> Assignment:
+    """Return a ticket's training assignment."""
+    return Assignment(
+        run_id=ticket.run_id,
+        round=ticket.round,
+        client=ticket.client,
+        base_sha256=ticket.weights.sha256,
+        settings=ticket.settings,
+        number_format=ticket.number_format,
+        max_update_norm=ticket.max_update_norm,
+        norm_statistics=ticket.norm_statistics,
+        privacy=ticket.privacy,
+        masks=ticket.masks,
+        seed=ticket.seed,
+    )
+
+
+def _sample(ticket: Ticket, x: FloatArray, y: IntArray) -> tuple[FloatArray, IntArray]:
+    """Limit the examples to the number that a round accepts from one client; each round draws others."""
+    if len(y) <= ticket.max_examples:
+        return x, y
+    rng = np.random.default_rng([ticket.seed, ticket.round])
+    rows = np.sort(rng.choice(len(y), ticket.max_examples, replace=False))
+    return x[rows], y[rows]

@@ -1,0 +1,51 @@
+"""The checks that are possible on a masked update: its size, its metadata, and its seed. Its numbers are not readable."""
+
+import base64
+from typing import Final
+
+from edgetrain.contracts import MaskedBytes, TaskSpec, TensorSpec
+from edgetrain.errors import UpdateSeedUnreadable
+from edgetrain.federated.headers import ByteSource, Header, check_tensors, read_header
+from edgetrain.federated.masking.formats import numbers_of
+
+#: The name of the only tensor in the update.
+MASKED: Final = "masked"
+#: The metadata field with the sealed seed, and the seed's size in bytes.
+SEED: Final = "mask_seed"
+SEALED_BYTES: Final = 113
+
+
+def masked_spec(spec: TaskSpec, size: MaskedBytes) -> TensorSpec:
+    """Return the specification of the tensor in a masked update."""
+    return TensorSpec(name=MASKED, shape=(size * numbers_of(spec),), dtype="uint8")
+
+
+def read_masked_header(source: ByteSource, spec: TaskSpec, size: MaskedBytes, *, client: str) -> Header:
+    """Check and return the header of a masked update for this model.
+
+    Raises:
+        UpdateRefused: it is invalid.
+    """
+    header = read_header(source, client=client)
+    check_tensors(header, [masked_spec(spec, size)], client=client)
+    seed_of(header, client=client)
+    return header
+
+
+def seed_of(header: Header, *, client: str) -> str:
+    """Return the sealed seed.
+
+    Raises:
+        UpdateSeedUnreadable: it is missing or cannot be decoded.
+    """
+    sealed = header.metadata.get(SEED, "")
+    try:
+        length = len(base64.b64decode(sealed, validate=True))
+    except ValueError:
+        length = 0
+    if length != SEALED_BYTES:
+        raise UpdateSeedUnreadable(
+            "the update has no seed for its mask: expected one that is encrypted for the run's mask keeper",
+            client=client,
+        )
+    return sealed

@@ -1,0 +1,34 @@
+"""The number of elements in a masked update, the bytes of an element, and the noise in their sum."""
+
+from collections.abc import Sequence
+from math import ceil
+
+from edgetrain.contracts import ClientData, NumberFormat, RoundPrivacy, RunRecord, TaskSpec
+from edgetrain.federated import number_format
+from edgetrain.federated.privacy.norm_limits import sigma_of
+
+
+def format_of(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPrivacy | None) -> NumberFormat:
+    """Return the number format of a round in which functions train `clients`.
+
+    With masks the format includes the bytes of an element: the fewest in which the sum of all updates fits. If the run is also private,
+    the format includes how much noise the mask keeper adds.
+    """
+    given = run.input
+    chosen = number_format.choose(given.clients_per_round, given.max_abs_delta, given.max_examples)
+    if not given.secure_aggregation:
+        return chosen
+    if privacy is not None and privacy.where == "server":
+        assert run.parameters is not None, "StartRun writes it for these runs"  # noqa: S101
+        noise = ceil(sigma_of(privacy.clip_norm, privacy.noise_multiplier, chosen, run.parameters))
+        return chosen.model_copy(update={"masked_bytes": 8, "masked_noise": noise})
+    weight = len(clients) + given.devices
+    if given.strategy.weighting == "examples":
+        weight = sum(client.num_examples for client in clients) + given.devices * given.max_device_examples
+    largest = weight * given.max_abs_delta * 2.0**chosen.fraction_bits
+    return chosen.model_copy(update={"masked_bytes": 6 if largest < 2.0**47 else 8})
+
+
+def numbers_of(spec: TaskSpec) -> int:
+    """Return the number of elements in an update: one for each parameter, and a second one for each parameter that is a statistic."""
+    return spec.parameters + sum(weight.size for weight in spec.weights if weight.name in spec.statistics)

@@ -1,0 +1,108 @@
+"""The mask keeper, which opens the clients' seeds and returns the sum of their masks. It never sees an update."""
+
+import hashlib
+import hmac
+from typing import Final, Protocol
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import AnsweredRound, MaskedRound, SeedsQuestion, SumQuestion
+from edgetrain.errors import MasksRefused
+from edgetrain.federated.bounds import BLOCK
+from edgetrain.federated.masking.ring import bytes_of
+from edgetrain.federated.masking.seeds import context_of, open_seed, public_text
+from edgetrain.federated.masking.streams import mask_of
+from edgetrain.federated.privacy.noise import discrete_gaussian
+from edgetrain.federated.weights import chunks
+from edgetrain.support.p256 import PrivateKey, private_pem
+
+#: The smallest group whose sum reveals nothing about a member to somebody who knows none of the others.
+FEWEST: Final = 2
+
+
+class AnsweredRounds(Protocol):
+    """The keeper's memory of the rounds that it answered."""
+
+    def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
+        """Record the question for which a round is answered. Returns False if the round was answered for a different one."""
+        ...
+
+
+class Keeper:
+    """An implementation of `MaskKeeper` that holds the private key."""
+
+    def __init__(self, key: PrivateKey, answered: AnsweredRounds) -> None:
+        self._key, self._answered = key, answered
+        #: The seeds of the last question, because a sum is requested in parts.
+        self._opened: tuple[MaskedRound | None, dict[str, bytes | None]] = (None, {})
+
+    def key(self) -> str:
+        """See `MaskKeeper`."""
+        return public_text(self._key)
+
+    def unreadable(self, question: SeedsQuestion) -> tuple[str, ...]:
+        """See `MaskKeeper`."""
+        return tuple(client for client, seed in self._open(question).items() if seed is None)
+
+    def masks(self, question: SumQuestion) -> bytes:
+        """See `MaskKeeper`."""
+        fewest = max(FEWEST, question.fewest)
+        if len(question.seeds) < fewest:
+            raise MasksRefused(
+                f"round {question.round} of {question.run_id}: the masks of {len(question.seeds)} clients were requested: "
+                f"expected at least {fewest}"
+            )
+        opened = self._open(question)
+        seeds = [seed for seed in opened.values() if seed is not None]
+        if len(seeds) < len(opened):
+            raise MasksRefused(
+                f"round {question.round} of {question.run_id}: {len(opened) - len(seeds)} seeds cannot be decrypted: expected "
+                "seeds for this keeper and this round"
+            )
+        row = _row(question)
+        if not self._answered.claim(question, row):
+            raise MasksRefused(
+                f"round {question.round} of {question.run_id} was already summed for other clients: expected the same clients"
+            )
+        total = np.zeros(question.count, np.uint64)
+        for start, stop in chunks(question.count, BLOCK):
+            for seed in seeds:
+                total[start:stop] += mask_of(seed, question.first + start, stop - start, question.masked_bytes)
+        if question.noise is not None:
+            total -= self._noise(question, row).view(np.uint64)  # it stays in the sum when the masks are removed
+        return bytes_of(total, question.masked_bytes).tobytes()
+
+    def _noise(self, question: SumQuestion, row: AnsweredRound) -> npt.NDArray[np.int64]:
+        """Draw the noise of a private round. It follows from the keeper's key, so that the same question gets the same answer."""
+        secret = private_pem(self._key)
+        seed = hmac.digest(secret, f"noise/{question.nonce}/{row.question_sha256}".encode(), "sha256")
+        return discrete_gaussian(seed, question.first, question.count, float(question.noise or 0))
+
+    def _open(self, question: MaskedRound) -> dict[str, bytes | None]:
+        asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
+        if self._opened[0] != asked:
+            opened = {
+                client: open_seed(sealed, self._key, context_of(asked, asked.run_id, asked.round, client, asked.noise))
+                for client, sealed in asked.seeds.items()
+            }
+            self._opened = asked, opened
+        return self._opened[1]
+
+
+def _row(question: SumQuestion) -> AnsweredRound:
+    """Return the record of a question: its clients and seeds, the size of the summed numbers, and the noise."""
+    fields = [question.fewest, question.masked_bytes, *sorted(question.seeds.items())]
+    fields += [] if question.noise is None else [question.noise]
+    return AnsweredRound(clients=len(question.seeds), question_sha256=hashlib.sha256(repr(fields).encode()).hexdigest())
+
+
+class MemoryAnswers:
+    """`AnsweredRounds` in memory, for a keeper that exists for one run."""
+
+    def __init__(self) -> None:
+        self._rows: dict[tuple[str, str, int], AnsweredRound] = {}
+
+    def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
+        """See `AnsweredRounds`."""
+        return self._rows.setdefault((question.nonce, question.run_id, question.round), row) == row

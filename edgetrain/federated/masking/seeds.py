@@ -1,0 +1,51 @@
+"""Encryption of seeds for the mask keeper: HPKE (RFC 9180) in base mode, with P-256, HKDF-SHA256 and AES-128-GCM.
+
+The context, HPKE's `info`, names the sum for which the seed may be used. With another context the seed cannot be opened.
+"""
+
+import base64
+from typing import Final
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives import hpke, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from edgetrain.contracts import MaskedRound, Masks
+from edgetrain.federated.masking.streams import SEED_BYTES
+from edgetrain.support.p256 import PrivateKey, PublicKey
+
+SUITE: Final = hpke.Suite(hpke.KEM.P256, hpke.KDF.HKDF_SHA256, hpke.AEAD.AES_128_GCM)
+PURPOSE: Final = "edgetrain mask"
+
+
+def context_of(
+    asked: Masks | MaskedRound, run_id: str, round_number: int, client: str, noise: int | None = None
+) -> bytes:
+    """Return the context to which a client binds its seed. No part contains a slash. `noise` is what the keeper must add to the sum."""
+    parts = [PURPOSE, asked.nonce, run_id, str(round_number), client, str(asked.fewest)]
+    return "/".join(parts if noise is None else [*parts, str(noise)]).encode()
+
+
+def public_text(key: PrivateKey) -> str:
+    """Return the public key in the form in which clients receive it."""
+    point = key.public_key().public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
+    return base64.b64encode(point).decode()
+
+
+def seal_seed(seed: bytes, keeper: str, context: bytes) -> str:
+    """Encrypt a seed to the keeper's public key.
+
+    Raises:
+        ValueError: the key is not a point on the curve.
+    """
+    key: PublicKey = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), base64.b64decode(keeper))
+    return base64.b64encode(SUITE.encrypt(seed, key, info=context)).decode()
+
+
+def open_seed(sealed: str, key: PrivateKey, context: bytes) -> bytes | None:
+    """Return the seed, or None if it is invalid or was sealed to another key or in another context."""
+    try:
+        seed = SUITE.decrypt(base64.b64decode(sealed), key, info=context)
+    except (InvalidTag, ValueError):
+        return None
+    return seed if len(seed) == SEED_BYTES else None

@@ -1,0 +1,83 @@
+"""Masked updates: one tensor of bytes, and the seed of the mask, sealed for the mask keeper."""
+
+import secrets
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import MaskedBytes, Masks, NumberFormat, TaskSpec
+from edgetrain.errors import UpdateOutOfBounds
+from edgetrain.federated import weights
+from edgetrain.federated.aggregation import MAGIC, MAGIC_BITS
+from edgetrain.federated.bounds import BLOCK
+from edgetrain.federated.large_numbers import split, unit_of
+from edgetrain.federated.masking.checks import MASKED, SEED
+from edgetrain.federated.masking.formats import numbers_of
+from edgetrain.federated.masking.ring import Int64, bytes_of
+from edgetrain.federated.masking.seeds import context_of, seal_seed
+from edgetrain.federated.masking.streams import SEED_BYTES, mask_of
+
+Delta = Mapping[str, npt.NDArray[np.float32]]
+ONE_EACH: Final = 1
+
+
+def masked_update(
+    delta: Delta, spec: TaskSpec, number_format: NumberFormat, masks: Masks, metadata: Mapping[str, str]
+) -> bytes:
+    """Return the file that a client sends instead of its plain update, which has `metadata`.
+
+    Raises:
+        UpdateOutOfBounds: a statistic of the client's data does not fit into the masked sum.
+    """
+    client, examples = metadata["client"], int(metadata["num_examples"])
+    seed = secrets.token_bytes(SEED_BYTES)
+    context = context_of(masks, metadata["run_id"], int(metadata["round"]), client, number_format.masked_noise)
+    weight = examples if masks.weighting == "examples" else ONE_EACH
+    numbers = masked_numbers(delta, spec, number_format, weight, seed, client=client)
+    return weights.encode({MASKED: numbers}, {**metadata, SEED: seal_seed(seed, masks.keeper, context)})
+
+
+def masked_numbers(
+    delta: Delta, spec: TaskSpec, number_format: NumberFormat, weight: int, seed: bytes, *, client: str = ""
+) -> npt.NDArray[np.uint8]:
+    """Return the integers of an update, masked with `seed`, as bytes.
+
+    Raises:
+        UpdateOutOfBounds: a statistic does not fit into the masked sum.
+    """
+    size = number_format.masked_bytes or 8
+    masked = np.empty(size * numbers_of(spec), np.uint8)
+    scale, unit = weight * 2.0**number_format.fraction_bits, unit_of(number_format)
+    most = 2.0 ** (8 * size - 1) / number_format.cohort_size
+    first, wholes = 0, []
+    for tensor in spec.weights:
+        values = delta[tensor.name].reshape(-1)
+        if tensor.name in spec.statistics:
+            values = values.copy()  # `split` leaves the rests in it
+            wholes.append(weight * split(values, unit))
+            if wholes[-1].size and np.abs(wholes[-1]).max() >= most:
+                raise UpdateOutOfBounds(
+                    f"{tensor.name} changed too much for a masked sum: expected data of a smaller range, or norm_statistics local",
+                    client=client,
+                )
+        for start, stop in weights.chunks(tensor.size, BLOCK):
+            numbers = values[start:stop].astype(np.float64)
+            numbers *= scale
+            numbers += MAGIC  # with the aggregator's rounding
+            integers = numbers.view(np.int64)
+            if size == 8:  # 6 bytes do not include these bits
+                integers -= MAGIC_BITS
+            _put(masked, integers, first + start, seed, size)
+        first += tensor.size
+    if wholes:
+        _put(masked, np.concatenate(wholes), first, seed, size)
+    return masked
+
+
+def _put(masked: npt.NDArray[np.uint8], numbers: Int64, first: int, seed: bytes, size: MaskedBytes) -> None:
+    """Add the mask to `numbers`, in place, and write them from number `first` on."""
+    total = numbers.view(np.uint64)
+    total += mask_of(seed, first, len(numbers), size)
+    masked[size * first : size * (first + len(numbers))] = bytes_of(total, size)

@@ -1,0 +1,64 @@
+"""The noise of a private round: an additional partial sum, which `edgetrain.federated.next_model` adds to the others.
+
+Sums are integers in units of 2^-f (docs/adr/0003), and so is the noise. A client's contribution has a norm of at most clip_norm 2^f, and
+rounding adds at most half a step to each of d numbers, so that the standard deviation is noise_multiplier (clip_norm 2^f + sqrt(d) / 2).
+"""
+
+import hmac
+from collections.abc import Collection, Mapping, Sequence
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import ClientPrivacy, NumberFormat, TensorSpec
+from edgetrain.federated.large_numbers import places
+from edgetrain.federated.privacy.clipping import clip
+from edgetrain.federated.privacy.noise import discrete_gaussian
+from edgetrain.federated.privacy.norm_limits import sigma_of
+
+Float32 = npt.NDArray[np.float32]
+
+
+def seed_of(secret: bytes, purpose: str, round_number: int) -> bytes:
+    """Return the seed for one purpose in one round. It reveals nothing about the other seeds."""
+    return hmac.digest(secret, f"{purpose}/{round_number}".encode(), "sha256")
+
+
+class Noise:
+    """A partial sum of noise, drawn while it is read, or of zeros if `sigma` is 0. Statistics that clients keep get no noise."""
+
+    def __init__(self, seed: bytes, sigma: float, specs: Sequence[TensorSpec], kept: Collection[str]) -> None:
+        self._seed, self._sigma, self._specs, self._kept = seed, sigma, specs, kept
+        self.size = 8 * sum(spec.size for spec in specs)
+
+    def read_into(self, offset: int, buffer: memoryview) -> None:
+        """Fill `buffer` from byte `offset` on. Both are aligned to whole numbers."""
+        first, count = offset // 8, len(buffer) // 8
+        noise = discrete_gaussian(self._seed, first, count, self._sigma) if self._sigma else np.zeros(count, np.int64)
+        for part, _ in places(self._specs, self._kept, first, first + count):
+            noise[part] = 0
+        buffer[:] = noise.astype("<i8", copy=False).data.cast("B")
+
+
+def protect(
+    delta: Mapping[str, Float32],
+    specs: Sequence[TensorSpec],
+    kept: Collection[str],
+    privacy: ClientPrivacy,
+    number_format: NumberFormat,
+    seed: bytes,
+) -> dict[str, Float32]:
+    """Return the update as it leaves its client: clipped, and with noise from `seed` if clients add the noise."""
+    clipped = clip(delta, [spec.name for spec in specs], privacy.clip_norm)
+    if privacy.noise_multiplier is None:
+        return clipped
+    step, most = 2.0**-number_format.fraction_bits, np.float32(number_format.max_abs_delta)
+    sigma = sigma_of(privacy.clip_norm, privacy.noise_multiplier, number_format, sum(spec.size for spec in specs))
+    first = 0
+    for spec in specs:
+        if spec.name not in kept:
+            noise = discrete_gaussian(seed, first, spec.size, sigma).reshape(spec.shape)
+            sums = np.rint(clipped[spec.name].astype(np.float64) / step) + noise
+            clipped[spec.name] = (sums * step).astype(np.float32).clip(-most, most)
+        first += spec.size
+    return clipped

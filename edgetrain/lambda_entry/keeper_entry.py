@@ -1,0 +1,49 @@
+"""The mask keeper as a Lambda function, which answers questions. Answers are never logged."""
+
+import base64
+import os
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any
+
+from pydantic import TypeAdapter
+
+from edgetrain.contracts import KeeperQuestion, KeyQuestion, SeedsQuestion
+from edgetrain.federated.masking.asking import MaskKeeper
+from edgetrain.federated.masking.keeper import Keeper
+from edgetrain.lambda_entry.lambda_runtime import PATIENT, Handler, Telemetry, client, named
+from edgetrain.stores.mask_keeper import KEY, MASKS, UNREADABLE, KeptAnswers, read_private_key
+from edgetrain.stores.rows import LedgerRows
+from edgetrain.support.p256 import new_key, private_pem, read_private
+from edgetrain.support.telemetry import Measures
+
+QUESTION: TypeAdapter[KeeperQuestion] = TypeAdapter(KeeperQuestion)
+
+
+def deployed_keeper(environment: Mapping[str, str] = os.environ) -> Callable[[], Keeper]:
+    """Return the keeper with its key from KMS and its table. If a name is missing, the cold start fails."""
+    table, key_id = named(environment, "KEEPER_TABLE", "KEEPER_KEY")
+    rows, kms = LedgerRows(client("dynamodb", PATIENT), table), client("kms", PATIENT)
+
+    @cache
+    def keeper() -> Keeper:
+        return Keeper(read_private(read_private_key(rows, kms, key_id, private_pem(new_key()))), KeptAnswers(rows))
+
+    return keeper
+
+
+def serve_keeper(keeper: Callable[[], MaskKeeper]) -> Handler:
+    """Return the Lambda handler of a keeper, which is created at the first question."""
+    telemetry = Telemetry(Measures())
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        question = QUESTION.validate_python(event)
+        clients = 0 if isinstance(question, KeyQuestion) else len(question.seeds)
+        telemetry.logger.info("asked", extra={"question": question.question, "clients": clients})
+        if isinstance(question, KeyQuestion):
+            return {KEY: keeper().key()}
+        if isinstance(question, SeedsQuestion):
+            return {UNREADABLE: keeper().unreadable(question)}
+        return {MASKS: base64.b64encode(keeper().masks(question)).decode()}
+
+    return telemetry.observed(answer)

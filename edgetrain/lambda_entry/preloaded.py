@@ -1,0 +1,34 @@
+"""Modules shared by the function processes of the embedded cloud: it imports this module once, then forks.
+
+Functions start three times as fast this way and share memory. Lambda never imports this module.
+"""
+
+from typing import Final
+
+import boto3.dynamodb.transform
+import boto3.s3.inject  # noqa: F401 (modules are imported for the forks)
+
+import edgetrain.api.add_update
+import edgetrain.api.get_next_task
+import edgetrain.api.get_run
+import edgetrain.api.list_runs
+import edgetrain.lambda_entry.route_entry
+import edgetrain.lambda_entry.state_entry
+import edgetrain.rounds.aggregate_tile
+import edgetrain.rounds.close_round
+import edgetrain.rounds.evaluate_model
+import edgetrain.rounds.invite_devices
+import edgetrain.rounds.publish_model
+import edgetrain.rounds.seal_round
+import edgetrain.rounds.select_clients
+import edgetrain.rounds.start_run
+import edgetrain.rounds.train_client  # noqa: F401
+from edgetrain.lambda_entry.descriptions import new_session
+
+#: Services that nearly all functions use.
+USUAL: Final = ("dynamodb", "s3")
+
+_session = new_session()
+_session.set_credentials("none", "none")  # otherwise botocore would search for credentials
+for _service in USUAL:
+    _session.create_client(_service, region_name="us-east-1")  # reads the service's description

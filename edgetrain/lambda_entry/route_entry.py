@@ -1,0 +1,251 @@
+"""Adapt API Gateway's events to routes, and create the services that routes use."""
+
+import base64
+import binascii
+import json
+import os
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from botocore.config import Config
+from botocore.exceptions import BotoCoreError, ClientError
+
+from edgetrain.api.contributions import Rounds
+from edgetrain.api.http import NO_STORE, Request, Response
+from edgetrain.api.messages import ErrorReply, Problem
+from edgetrain.api.refusals import status_of
+from edgetrain.api.runs import Runs
+from edgetrain.api.watched_rounds import WatchedRounds
+from edgetrain.contracts import Contract
+from edgetrain.errors import PictureInvalid, RequestRefused, ServiceBusy, TokenRefused, TransientError
+from edgetrain.lambda_entry.lambda_runtime import PROMPT, Handler, Telemetry, client, named
+from edgetrain.stores.devices import DynamoDevices
+from edgetrain.stores.endpoints import SageMakerEndpoints
+from edgetrain.stores.executions import StepFunctionsExecutions
+from edgetrain.stores.feedback import FeedbackStore
+from edgetrain.stores.incoming_pictures import S3PictureStore
+from edgetrain.stores.ledger import DynamoLedger
+from edgetrain.stores.rows import LedgerRows
+from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.stores.tickets import DynamoTickets
+from edgetrain.stores.waiting import StepFunctionsTasks
+from edgetrain.support.telemetry import Measures
+
+Route = Callable[[Request], Response]
+
+#: An endpoint may use all of the time that the caller waits.
+ENDPOINT: Final = Config(connect_timeout=2, read_timeout=25, retries={"mode": "standard", "total_max_attempts": 2})
+JSON: Final = "application/json"
+
+
+def endpoints(environment: Mapping[str, str] = os.environ) -> SageMakerEndpoints:
+    """Return the endpoints that `ENDPOINTS` names, `{"task": "endpoint"}`; if it is missing, the cold start fails."""
+    (names,) = named(environment, "ENDPOINTS")
+    return SageMakerEndpoints(client("sagemaker-runtime", ENDPOINT), json.loads(names))
+
+
+def pictures(environment: Mapping[str, str] = os.environ) -> S3PictureStore | None:
+    """Return the store for pictures; None if `PICTURES_BUCKET` is not set, and pictures are not stored."""
+    bucket = environment.get("PICTURES_BUCKET")
+    return S3PictureStore(client("s3", PROMPT), bucket) if bucket else None
+
+
+def models(environment: Mapping[str, str] = os.environ) -> S3ObjectStore:
+    """Return ModelsBucket; if its name is missing, the cold start fails."""
+    (bucket,) = named(environment, "MODELS_BUCKET")
+    return S3ObjectStore(client("s3", PROMPT), bucket)
+
+
+def first_versions(environment: Mapping[str, str] = os.environ) -> Mapping[str, int | None]:
+    """Return `FIRST_VERSIONS`: for each task with an endpoint the version served before any promotion, or None if there is no such
+    version.
+    """
+    (versions,) = named(environment, "FIRST_VERSIONS")
+    parsed: dict[str, int | None] = json.loads(versions)
+    return parsed
+
+
+def feedback(environment: Mapping[str, str] = os.environ) -> FeedbackStore:
+    """Return the feedback in LedgerTable and DataBucket; if a name is missing, the cold start fails."""
+    bucket, table = named(environment, "DATA_BUCKET", "LEDGER_TABLE")
+    data = S3ObjectStore(client("s3", PROMPT), bucket)
+    return FeedbackStore(client("dynamodb", PROMPT), table, data)
+
+
+def rounds(environment: Mapping[str, str] = os.environ) -> Rounds:
+    """Return the services for clients that train; if a name is missing, the cold start fails."""
+    runs, models, table = named(environment, "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
+    s3 = client("s3", PROMPT)
+    return Rounds(
+        tickets=DynamoTickets(client("dynamodb", PROMPT), table),
+        waiting=StepFunctionsTasks(client("stepfunctions", PROMPT)),
+        models=S3ObjectStore(s3, models),
+        runs=S3ObjectStore(s3, runs),
+        now=time.time,
+    )
+
+
+def watched_rounds(environment: Mapping[str, str] = os.environ) -> WatchedRounds:
+    """Return the rounds of all runs; if a name is missing, the cold start fails."""
+    bucket, table = named(environment, "RUNS_BUCKET", "LEDGER_TABLE")
+    dynamodb = client("dynamodb", PROMPT)
+    records = S3ObjectStore(client("s3", PROMPT), bucket)
+    return WatchedRounds(records, DynamoLedger(dynamodb, table), DynamoTickets(dynamodb, table))
+
+
+def runs(environment: Mapping[str, str] = os.environ) -> Runs:
+    """Return the runs with their status; if a name is missing, the cold start fails."""
+    (table,) = named(environment, "LEDGER_TABLE")
+    return Runs(DynamoLedger(client("dynamodb", PROMPT), table), executions(environment))
+
+
+@dataclass(frozen=True)
+class Played:
+    """`edgetrain.stores.starting.PlayedRuns` for a function."""
+
+    runs: S3ObjectStore
+    models: S3ObjectStore
+    ledger: DynamoLedger
+    executions: StepFunctionsExecutions
+
+
+def played_runs(environment: Mapping[str, str] = os.environ) -> Played:
+    """Return the stores needed to start a run; if a name is missing, the cold start fails."""
+    runs, models, table = named(environment, "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
+    s3 = client("s3", PROMPT)
+    return Played(
+        S3ObjectStore(s3, runs),
+        S3ObjectStore(s3, models),
+        DynamoLedger(client("dynamodb", PROMPT), table),
+        executions(environment),
+    )
+
+
+def executions(environment: Mapping[str, str] = os.environ) -> StepFunctionsExecutions:
+    """Return the executions of the state machine for runs; if its ARN is missing, the cold start fails."""
+    (machine,) = named(environment, "STATE_MACHINE_ARN")
+    return StepFunctionsExecutions(client("stepfunctions", PROMPT), machine)
+
+
+def sign_in_url(environment: Mapping[str, str] = os.environ) -> str:
+    """Return the base URL for tokens of people and machine users; if it is missing, the cold start fails."""
+    (url,) = named(environment, "SIGN_IN_URL")
+    return url
+
+
+def devices(environment: Mapping[str, str] = os.environ) -> DynamoDevices:
+    """Return the ledger's rows of devices; if the table's name is missing, the cold start fails."""
+    (table,) = named(environment, "LEDGER_TABLE")
+    return DynamoDevices(LedgerRows(client("dynamodb", PROMPT), table))
+
+
+def audience(environment: Mapping[str, str] = os.environ) -> str:
+    """Return the audience that devices' tokens must name; if it is missing, the cold start fails."""
+    (name,) = named(environment, "DEVICE_AUDIENCE")
+    return name
+
+
+def serve_route(route: Route, measures: Measures | None = None) -> Handler:
+    """Wrap a route in a Lambda handler for an HTTP API's events (payload 2.0).
+
+    Errors of the caller or of a service become responses; any other exception is a bug and becomes Lambda's error. The log has the route,
+    the status and the code, but nothing that the caller sent. `measures` collects the route's metrics, if it has any.
+    """
+    telemetry = Telemetry(measures or Measures())
+    logger = telemetry.logger
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        code = None
+        try:
+            response = route(request_of(event))
+        except (RequestRefused, PictureInvalid) as error:
+            code, response = error.code, refusal(error.code, str(error))
+        except ServiceBusy as error:
+            logger.warning("a service is away", exc_info=True)
+            code, response = error.code, refusal(error.code, str(error), retry_after=error.retry_after)
+        except (TransientError, ClientError, BotoCoreError):
+            logger.exception("a service failed")
+            code = "storage_unavailable"
+            response = refusal(code, "what is stored cannot be read now", retry_after=5)
+        logger.info("answered", extra={"route": event.get("routeKey"), "status": response.status, "code": code})
+        return answer_of(response)
+
+    return telemetry.observed(answer)
+
+
+def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:
+    """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API (type REQUEST, payload 2.0, simple answers).
+
+    The check's result reaches the route as `Request.caller`. If a service is unavailable, Lambda reports an error and the caller gets 500:
+    a caller is not refused just because the ledger did not answer.
+    """
+    telemetry = Telemetry(Measures())
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        try:
+            caller = authorise((event.get("identitySource") or [""])[0])
+        except TokenRefused as error:
+            telemetry.logger.info("refused", extra={"route": event.get("routeKey"), "reason": str(error)})
+            return {"isAuthorized": False}
+        return {"isAuthorized": True, "context": dict(caller)}
+
+    return telemetry.observed(answer)
+
+
+def request_of(event: Mapping[str, Any]) -> Request:
+    """Convert an event into a request.
+
+    Raises:
+        RequestRefused: the body is marked as base64 but is not.
+    """
+    body = event.get("body") or ""
+    if event.get("isBase64Encoded"):
+        try:
+            content = base64.b64decode(body, validate=True)
+        except binascii.Error as error:  # API Gateway never sends this, but others may invoke the function
+            raise RequestRefused("the event's body is not base64", code="body_invalid") from error
+    else:
+        # text that is not valid UTF-8 is refused by its reader
+        content = str(body).encode("utf-8", errors="surrogatepass")
+    return Request(
+        headers={str(name).lower(): str(value) for name, value in (event.get("headers") or {}).items()},
+        query=event.get("rawQueryString") or "",
+        path=event.get("pathParameters") or {},
+        body=content,
+        caller=event.get("requestContext", {}).get("authorizer", {}).get("lambda") or {},
+        claims=_claims(event),
+    )
+
+
+def refusal(code: str, message: str, *, retry_after: int | None = None) -> Response:
+    """Return one of the application's errors as a response."""
+    headers = {"Cache-Control": NO_STORE}
+    if retry_after is not None:
+        headers["Retry-After"] = str(retry_after)
+    return Response(status_of(code), ErrorReply(error=Problem(code=code, message=message)), headers)
+
+
+def answer_of(response: Response) -> dict[str, Any]:
+    """Convert a response into API Gateway's format."""
+    headers = {"X-Content-Type-Options": "nosniff", **response.headers}
+    answer: dict[str, Any] = {"statusCode": response.status, "headers": headers, "isBase64Encoded": False}
+    if response.body is not None:
+        answer["body"] = _json(response.body)
+        headers["Content-Type"] = JSON
+    return answer
+
+
+def _claims(event: Mapping[str, Any]) -> Mapping[str, str]:
+    """Return the claims from the JWT authoriser; an empty mapping if the route needs no token."""
+    authorizer = event.get("requestContext", {}).get("authorizer") or {}
+    return authorizer.get("jwt", {}).get("claims") or {}
+
+
+def _json(body: Any) -> str:
+    if isinstance(body, bytes):
+        return body.decode("utf-8")
+    if isinstance(body, Contract):
+        return body.model_dump_json()
+    return json.dumps(body, allow_nan=False, separators=(",", ":"))

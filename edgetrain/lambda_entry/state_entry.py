@@ -1,0 +1,122 @@
+"""Adapt a state's events to steps, and create the stores that steps use."""
+
+import os
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+from typing import Any, Final, TypeVar
+
+import boto3
+from botocore.config import Config
+
+from edgetrain import limits
+from edgetrain.contracts import Contract
+from edgetrain.lambda_entry.descriptions import new_session
+from edgetrain.lambda_entry.lambda_runtime import PATIENT, Handler, Telemetry, client, named
+from edgetrain.rounds.shared import RoundStores
+from edgetrain.stores.ledger import DynamoLedger
+from edgetrain.stores.mask_keeper import DeployedKeeper
+from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.stores.sessions import RoleSessions, acting, shared_session
+from edgetrain.stores.tickets import DynamoTickets
+from edgetrain.stores.waiting import StepFunctionsTasks
+from edgetrain.support.telemetry import Measures
+
+Request = TypeVar("Request", bound=Contract)
+
+STORES = ("DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
+#: The mask keeper may take as long as a function can.
+SUMMING: Final = PATIENT.merge(Config(read_timeout=limits.LAMBDA_TIMEOUT_SECONDS))
+#: A function's process runs only one state, so `serve_state` publishes all metrics that its step records here.
+MEASURES = Measures()
+
+
+def round_stores(environment: Mapping[str, str] = os.environ) -> RoundStores:
+    """Return the stores that the function's environment names; if a name is missing, the cold start fails.
+
+    Raises:
+        RuntimeError: a variable is missing.
+    """
+    stores = _stores(named(environment, *STORES), client("s3", PATIENT), client("dynamodb", PATIENT))
+    keeper = environment.get("MASK_KEEPER")
+    return replace(stores, keeper=DeployedKeeper(client("lambda", SUMMING), keeper)) if keeper else stores
+
+
+def waiting_tasks() -> StepFunctionsTasks:
+    """Return the state machine tasks that wait for a callback."""
+    return StepFunctionsTasks(client("stepfunctions", PATIENT))
+
+
+class AssumedClients:
+    """`ClientSessions` that assume the role `CLIENT_ROLE_ARN` for each client, with the client and the run as session tags."""
+
+    def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
+        """Read the settings. The boto3 clients are created with the first session: not every round is evaluated on clients.
+
+        Raises:
+            RuntimeError: a variable is missing, so the cold start fails.
+        """
+        *self._names, self._role = named(environment, *STORES, "CLIENT_ROLE_ARN")
+
+    def stores_of(self, run_id: str, client: str) -> RoundStores:
+        """See `ClientSessions`. Ids contain only characters that session tags allow (`edgetrain.keys.ID_PATTERN`)."""
+        sessions, s3, dynamodb = self._shared
+        keys = sessions.keys(f"client-{client}", {"client": client, "run": run_id})
+        return _stores(self._names, acting(s3, keys), acting(dynamodb, keys))
+
+    @cached_property
+    def _shared(self) -> tuple[RoleSessions, Any, Any]:
+        """Return the role's sessions, and the S3 and DynamoDB clients that they share."""
+        shared = boto3.Session(botocore_session=shared_session(new_session()))
+        return (
+            RoleSessions(client("sts", PATIENT), self._role),
+            shared.client("s3", config=PATIENT),
+            shared.client("dynamodb", config=PATIENT),
+        )
+
+
+class NoiseSeeds:
+    """Opens RunsBucket with the role `NOISE_ROLE_ARN`, the only one that may read the secret seeds of private runs."""
+
+    def __init__(self, environment: Mapping[str, str] = os.environ) -> None:
+        """Read the settings. The session is created on first use, because most runs do not need it.
+
+        Raises:
+            RuntimeError: a variable is missing, so the cold start fails.
+        """
+        self._bucket, self._role = named(environment, "RUNS_BUCKET", "NOISE_ROLE_ARN")
+
+    def __call__(self) -> S3ObjectStore:
+        """Return the bucket in a session of the role."""
+        sessions, s3 = self._shared
+        return S3ObjectStore(acting(s3, sessions.keys("noise", {})), self._bucket)
+
+    @cached_property
+    def _shared(self) -> tuple[RoleSessions, Any]:
+        shared = boto3.Session(botocore_session=shared_session(new_session()))
+        return RoleSessions(client("sts", PATIENT), self._role), shared.client("s3", config=PATIENT)
+
+
+def _stores(names: Sequence[str], s3: Any, dynamodb: Any) -> RoundStores:
+    data, runs, models, table = names
+    return RoundStores(
+        data=S3ObjectStore(s3, data),
+        runs=S3ObjectStore(s3, runs),
+        models=S3ObjectStore(s3, models),
+        ledger=DynamoLedger(dynamodb, table),
+        tickets=DynamoTickets(dynamodb, table),
+        measures=MEASURES,
+    )
+
+
+def serve_state(request: type[Request], step: Callable[[Request], Contract | Mapping[str, Any]]) -> Handler:
+    """Wrap a step in a Lambda handler: parse the event as a `request`, call `step`, return its reply as JSON."""
+    telemetry = Telemetry(MEASURES)
+
+    def answer(event: dict[str, Any]) -> dict[str, Any]:
+        reply = step(request.model_validate(event))
+        answered = reply.model_dump(mode="json") if isinstance(reply, Contract) else dict(reply)
+        telemetry.logger.info("done", extra={"reply": answered})
+        return answered
+
+    return telemetry.observed(answer)

@@ -1,0 +1,52 @@
+"""Create the services that the functions of `CentralTraining` need in addition to the stores."""
+
+import json
+import os
+from collections.abc import Mapping
+
+from edgetrain.central.start_training import Platform
+from edgetrain.lambda_entry.lambda_runtime import PATIENT, client, named
+from edgetrain.stores.feedback import FeedbackStore
+from edgetrain.stores.jobs import SageMakerJobs
+from edgetrain.stores.promotions import Promotions
+from edgetrain.stores.s3 import S3ObjectStore
+
+
+def platform(environment: Mapping[str, str] = os.environ) -> Platform:
+    """Return the resources for training jobs; if a name is missing, the cold start fails."""
+    names = ("TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS")
+    image, role_arn, instance_type, gpus = named(environment, *names)
+    data, models = named(environment, "DATA_BUCKET", "MODELS_BUCKET")
+    return Platform(
+        image,
+        role_arn,
+        instance_type,
+        {"data": data, "models": models},
+        trains_on_gpus=gpus == "yes",
+        key_arn=environment.get("TRAINING_KEY_ARN"),
+    )
+
+
+def accepted_feedback(environment: Mapping[str, str] = os.environ) -> FeedbackStore:
+    """Return the feedback in `LEDGER_TABLE` and `DATA_BUCKET`."""
+    table, bucket = named(environment, "LEDGER_TABLE", "DATA_BUCKET")
+    data = S3ObjectStore(client("s3", PATIENT), bucket)
+    return FeedbackStore(client("dynamodb", PATIENT), table, data)
+
+
+def endpoints(environment: Mapping[str, str] = os.environ) -> dict[str, str]:
+    """Return the endpoints that `ENDPOINTS` names, `{"task": "endpoint"}`."""
+    (names,) = named(environment, "ENDPOINTS")
+    parsed: dict[str, str] = json.loads(names)
+    return parsed
+
+
+def promotions(environment: Mapping[str, str] = os.environ) -> Promotions:
+    """Return the promotions of versions in `MODELS_BUCKET`."""
+    (bucket,) = named(environment, "MODELS_BUCKET")
+    return Promotions(s3=client("s3", PATIENT), bucket=bucket, sagemaker=client("sagemaker", PATIENT))
+
+
+def jobs() -> SageMakerJobs:
+    """Return SageMaker's training jobs."""
+    return SageMakerJobs(client("sagemaker", PATIENT))

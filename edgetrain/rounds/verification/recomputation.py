@@ -1,0 +1,279 @@
+"""Recompute a round from its updates with the original functions, and compare the result with the stored objects byte by byte."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import dataclass, field
+from functools import partial
+
+from edgetrain import keys
+from edgetrain.contracts import (
+    ClosedRound,
+    Cohort,
+    ModelPointer,
+    Refusal,
+    RunRecord,
+    SealedRound,
+    StatePointer,
+    TaskSpec,
+)
+from edgetrain.federated.aggregation import TileSum
+from edgetrain.federated.headers import ByteSource
+from edgetrain.federated.next_model import make_next_model
+from edgetrain.federated.privacy.clipping import count_unclipped
+from edgetrain.federated.schedules import server_rate
+from edgetrain.federated.strategies import Strategy, get_strategy, state_names
+from edgetrain.rounds.aggregate_tile import make_tile
+from edgetrain.rounds.close_round import counted, made_from
+from edgetrain.rounds.masked_rounds import without_masks
+from edgetrain.rounds.private_round import given_away, noise_of, weight_of
+from edgetrain.rounds.verification.findings import Findings
+from edgetrain.rounds.verification.temporary_output import Made, byte_of, first_difference, place_of
+from edgetrain.stores.base import ObjectStore, sha256_of
+
+Pointer = ModelPointer | StatePointer
+MISSING_UPDATE = "UpdateMissing"
+
+
+@dataclass
+class Start:
+    """The input of a round: the previous model and the strategy's state, which is None before the first round."""
+
+    model: ByteSource
+    state: Mapping[str, ByteSource] | None
+
+
+@dataclass
+class Remade:
+    """A round's recomputed model and state. `tiles` has the accepted and refused clients of the sums."""
+
+    model: Made = field(default_factory=Made)
+    state: dict[str, Made] = field(default_factory=dict)
+    tiles: list["TileRefusals"] = field(default_factory=list)
+
+    def close(self) -> None:
+        """Delete the temporary files."""
+        for made in (self.model, *self.state.values()):
+            made.close()
+
+    def start(self) -> Start:
+        """Return the input of the next round."""
+        return Start(self.model, self.state)
+
+
+@dataclass(frozen=True)
+class TileRefusals:
+    """The clients of a tile, as in its record."""
+
+    accepted: tuple[str, ...]
+    refused: tuple[Refusal, ...]
+    unclipped: int | None = None
+
+
+class Recomputation:
+    """Recomputes the rounds of one run."""
+
+    def __init__(
+        self, store: ObjectStore, run: RunRecord, spec: TaskSpec, strategy_code: bytes, findings: Findings
+    ) -> None:
+        self._store, self._run, self._spec, self._findings = store, run, spec, findings
+        self._strategy_code = strategy_code
+
+    def strategy(self, server_learning_rate: float | None = None) -> Strategy:
+        """Return the run's strategy with the learning rate of a round."""
+        return get_strategy(self._run.input.strategy, server_learning_rate, self._strategy_code)
+
+    def updates_are_intact(self, sealed: SealedRound, closed: ClosedRound) -> bool:
+        """Check that each update's sealed version exists with the recorded bytes. One that was refused as missing may be missing."""
+        before = len(self._findings.found)
+        gone = {refusal.client for refusal in closed.refused if refusal.error == MISSING_UPDATE}
+        for receipt in sealed.accepted:
+            add = partial(self._findings.add, key=receipt.key, client=receipt.client, version_id=receipt.version_id)
+            what = f"{receipt.key} (version {receipt.version_id}), the update of {receipt.client},"
+            found = self._store.find(receipt.key, version_id=receipt.version_id)
+            if found is None:
+                if receipt.client not in gone:
+                    add("missing", message=f"{what} is missing")
+                continue
+            if found.size != receipt.size:
+                says = f"{what} has {found.size} bytes: {receipt.size} were sealed"
+                add("altered", message=says, byte=min(found.size, receipt.size))
+                continue
+            # The bytes are read, because S3's metadata do not prove them.
+            sha256 = sha256_of(self._store.open(receipt.key, version_id=receipt.version_id, size=receipt.size))
+            if sha256 != receipt.sha256:
+                add("altered", message=f"{what} has the SHA-256 {sha256}: {receipt.sha256} was sealed")
+        return len(self._findings.found) == before
+
+    def stored(self, pointer: Pointer, *, report: bool = True) -> ByteSource | None:
+        """Open the object that `pointer` names and check its bytes. None: they differ from the record, which is a finding with `report`."""
+        found = self._store.find(pointer.key)
+        if found is None:
+            if report:
+                self._findings.add("missing", pointer.key, f"{pointer.key} is missing")
+            return None
+        source = self._store.open(pointer.key, version_id=found.version_id, size=found.size)
+        sha256 = sha256_of(source)
+        if sha256 == pointer.sha256:
+            return source
+        if report:
+            says = f"{pointer.key} has the SHA-256 {sha256}: {pointer.sha256} was recorded"
+            self._findings.add("altered", pointer.key, says)
+        return None
+
+    def remake(
+        self,
+        cohort: Cohort,
+        sealed: SealedRound,
+        start: Start,
+        masks: ModelPointer | None = None,
+        secret: bytes = b"",
+    ) -> Remade | None:
+        """Recompute the round from its verified updates. If none of them can be added, there is a finding, and the result is None.
+
+        `secret` is the secret of a private run's noise.
+        """
+        strategy = self.strategy(server_rate(self._run, cohort))
+        with ExitStack() as partials, ExitStack() as undo:
+            made = Remade(state={name: Made() for name in state_names(strategy)})
+            undo.callback(made.close)
+            sources: list[Made] = []
+            weight = 0
+            for tile in sealed.tiles:
+                sources.append(Made())
+                partials.callback(sources[-1].close)
+                summed = make_tile(self._store, self._run, cohort, sealed, tile, self._spec, sources[-1])
+                weight += summed.weight
+                made.tiles.append(_refusals(self._run, cohort, summed))
+            weight = weight_of(cohort, weight)
+            if weight <= 0:
+                spec = keys.program_file(self._run.task, self._run.program_id, keys.SPEC_FILE)
+                key = keys.closed_round(self._run.run_id, cohort.round)
+                self._findings.add("differs", key, f"{key}: none of its updates matches the model in {spec}")
+                return None
+            make_next_model(
+                [
+                    *without_masks(self._store, sources, masks, cohort.number_format),
+                    *noise_of(self._run, cohort, self._spec, secret),
+                ],
+                start.model,
+                self._spec.weights,
+                weight,
+                cohort.number_format,
+                strategy,
+                made.model.write,
+                state=start.state if made.state else None,
+                write_state={name: array.write for name, array in made.state.items()},
+                statistics=self._spec.statistics,
+                ranges=self._run.input.strategy.is_robust,
+            )
+            undo.pop_all()
+        return made
+
+    def resum(self, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> bool:
+        """Recompute the sums of a private round, which is all that is possible without the secret of its noise.
+
+        Returns True if they equal the stored sums, and if the record's description of the updates follows from them.
+        """
+        before = len(self._findings.found)
+        tiles = []
+        for tile in sealed.tiles:
+            key = keys.partial_sum(self._run.run_id, cohort.round, tile.index)
+            with closing(Made()) as made:
+                summed = make_tile(self._store, self._run, cohort, sealed, tile, self._spec, made)
+                tiles.append(_refusals(self._run, cohort, summed))
+                found = self._store.find(key)
+                if found is None:
+                    self._findings.add("missing", key, f"{key} is missing")
+                elif (
+                    byte := first_difference(made, self._store.open(key, version_id=found.version_id, size=found.size))
+                ) is not None:
+                    says = f"{key}: byte {byte} differs from the one that was recomputed from the round's updates"
+                    self._findings.add("altered", key, says, byte=byte)
+        self._compare_counts(tiles, closed, cohort, sealed)
+        return len(self._findings.found) == before
+
+    def compare_privacy(self, made: Remade, closed: ClosedRound, cohort: Cohort, secret: bytes) -> bool:
+        """Return True if the record's privacy values follow from the round. A difference is a finding."""
+        expected = given_away(self._run, cohort, made.tiles, secret)
+        if closed.privacy != expected:
+            key = keys.closed_round(self._run.run_id, closed.round)
+            self._findings.add("differs", key, f"{key}: privacy is {closed.privacy}: {expected} was recomputed")
+        return closed.privacy == expected
+
+    def compare(self, made: Remade, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> tuple[bool, bool]:
+        """Compare the record and the stored objects with the recomputed ones. Each difference is a finding.
+
+        Returns whether there is none, and whether the next round started from the recomputed objects, which is the case if an object or at
+        least its record equals them.
+        """
+        before = len(self._findings.found)
+        self._compare_record(made, closed, cohort, sealed)
+        key = keys.global_model(self._run.run_id, closed.round)
+        recorded_parts = [self._compare_bytes(made.model, key, closed.next, width=4)]
+        recorded = {pointer.name: pointer for pointer in closed.state}
+        for name, array in made.state.items():
+            key = keys.strategy_state(self._run.run_id, closed.round, name)
+            recorded_parts.append(self._compare_bytes(array, key, recorded.get(name), width=8))
+        return len(self._findings.found) == before, all(recorded_parts)
+
+    def _compare_record(self, made: Remade, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> None:
+        self._compare_counts(made.tiles, closed, cohort, sealed)
+        if extra := {pointer.name for pointer in closed.state} - made.state.keys():
+            key = keys.closed_round(self._run.run_id, closed.round)
+            self._findings.add("differs", key, f"{key}: its strategy has no state {', '.join(sorted(extra))}")
+
+    def _compare_counts(
+        self, tiles: Sequence[TileRefusals], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
+    ) -> None:
+        key = keys.closed_round(self._run.run_id, closed.round)
+        accepted, refused = counted(sealed, tiles)
+        for name, value in made_from(cohort, accepted, refused).items():
+            claimed = getattr(closed, name)
+            if name == "refused":  # messages are for people, and a later version may reword them
+                claimed, value = _reasons(claimed), _reasons(value)
+            if claimed == value:
+                continue
+            client = None
+            if isinstance(value, tuple):
+                odd = {
+                    getattr(item, "client", item[0] if isinstance(item, tuple) else "")
+                    for item in {*claimed} ^ {*value}
+                }
+                client = min(odd, default=None)
+                says = f"{key}: {name} differs from the recomputed list, first at client {client}"
+            else:
+                says = f"{key}: {name} is {claimed}: {value} was recomputed"
+            self._findings.add("differs", key, says, client=client)
+
+    def _compare_bytes(self, made: Made, key: str, pointer: Pointer | None, *, width: int) -> bool:
+        """Compare `made` with the object under `key` and with its record. Returns True if it equals one of the two."""
+        record = keys.closed_round(self._run.run_id, self._findings.round or 0)
+        sha256 = made.sha256()
+        recorded = pointer is not None and (pointer.key, pointer.sha256) == (key, sha256)
+        if not recorded:
+            named = "nothing" if pointer is None else f"{pointer.key} with the SHA-256 {pointer.sha256}"
+            says = f"{record} refers to {named}: the recomputed object is {key} with {sha256}"
+            self._findings.add("differs", record, says)
+        found = self._store.find(key)
+        if found is None:
+            self._findings.add("missing", key, f"{key} is missing")
+            return recorded
+        stored = self._store.open(key, version_id=found.version_id, size=found.size)
+        byte = first_difference(made, stored)
+        if byte is not None:
+            place = place_of(byte, self._spec.weights, width=width)
+            says = (
+                f"{key}: byte {byte} ({place}) is {byte_of(stored, byte)}: "
+                f"{byte_of(made, byte)} was recomputed from the round's updates"
+            )
+            self._findings.add("altered" if recorded else "differs", key, says, byte=byte)
+        return recorded or byte is None
+
+
+def _refusals(run: RunRecord, cohort: Cohort, summed: TileSum) -> TileRefusals:
+    refused = tuple(Refusal.of(cohort.run_id, cohort.round, error) for error in summed.refused)
+    return TileRefusals(summed.accepted, refused, count_unclipped(run.input, cohort, summed.norms))
+
+
+def _reasons(refusals: Sequence[Refusal]) -> tuple[tuple[str, str], ...]:
+    return tuple((refusal.client, refusal.error) for refusal in refusals)

@@ -1,0 +1,92 @@
+"""Connections to AWS or an embedded cloud."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from edgetrain.errors import UsageError
+from edgetrain.support.proxies import proxy_for
+from localcloud.proxies import reached_directly
+
+#: Access key for the embedded cloud, which accepts any key.
+EMBEDDED_KEY = "edgetrain"
+EMBEDDED_REGION = "us-east-1"
+
+
+@dataclass(frozen=True)
+class Connection:
+    """An endpoint with its credentials. Fields that are None come from the user's AWS settings."""
+
+    endpoint: str | None = None
+    region: str | None = None
+    access_key: str | None = None
+    secret_key: str | None = None
+    #: Of a role's session.
+    session_token: str | None = None
+
+    @classmethod
+    def embedded(cls, endpoint: str) -> "Connection":
+        """Return a connection to an embedded cloud."""
+        return cls(endpoint, EMBEDDED_REGION, EMBEDDED_KEY, EMBEDDED_KEY)
+
+    @property
+    def is_local(self) -> bool:
+        """Return True for an embedded cloud, where requests are free."""
+        return self.endpoint is not None
+
+    def client(self, service: str) -> Any:
+        """Return a boto3 client that retries throttled requests and broken connections."""
+        from botocore.config import Config
+
+        attempts = 3 if self.is_local else 5
+        config = Config(
+            connect_timeout=5,
+            read_timeout=60,
+            retries={"mode": "standard", "total_max_attempts": attempts},
+            proxies=self._proxies(),
+        )
+        client = self._session.client(service, endpoint_url=self.endpoint, config=config)
+        client.meta.events.register("before-parse", _refuse_page)
+        return client
+
+    def _proxies(self) -> dict[str, str] | None:
+        """Return no proxies for an embedded cloud, or None for those of the environment."""
+        return {} if self.endpoint is not None and proxy_for(self.endpoint) is None else None
+
+    @cached_property
+    def _session(self) -> Any:
+        from boto3.session import Session
+
+        return Session(
+            aws_access_key_id=self.access_key,
+            aws_secret_access_key=self.secret_key,
+            aws_session_token=self.session_token,
+            region_name=self.region,
+        )
+
+    def environment(self) -> dict[str, str]:
+        """Return the environment variables with which any AWS client uses the same cloud."""
+        wanted = {
+            "AWS_ENDPOINT_URL": self.endpoint,
+            "AWS_ACCESS_KEY_ID": self.access_key,
+            "AWS_SECRET_ACCESS_KEY": self.secret_key,
+            "AWS_SESSION_TOKEN": self.session_token,
+            "AWS_DEFAULT_REGION": self.region,
+            "AWS_REGION": self.region,
+            **({} if self._proxies() is None else reached_directly()),
+        }
+        return {name: value for name, value in wanted.items() if value is not None}
+
+
+def _refuse_page(response_dict: Mapping[str, Any], **_: Any) -> None:
+    """Reject an HTML page as a response. AWS sends JSON or XML, so the page comes from a proxy, and botocore cannot read it.
+
+    Raises:
+        UsageError: the response is an HTML page.
+    """
+    status, kind = response_dict["status_code"], response_dict["headers"].get("content-type", "")
+    if 400 <= status < 500 and kind.startswith("text/html"):
+        raise UsageError(
+            f"a proxy answered instead of AWS (status {status}): ask its administrator for access, or add the host to NO_PROXY"
+        )

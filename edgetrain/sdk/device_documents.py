@@ -1,0 +1,105 @@
+"""JSON documents of the commands for devices and roll-outs."""
+
+from typing import Literal
+
+from pydantic import Field
+
+from edgetrain.contracts import ClientKind, VersionFailure
+from edgetrain.sdk.documents import Document
+
+
+class EnrolmentDocument(Document):
+    """`devices enrol --json`."""
+
+    name: str
+    code: str = Field(description="Code for `edgetrain device enrol --code` on the device; it is not stored.")
+    api: str | None = Field(description="URL of the API; null if it is not deployed.")
+    expires_at: str
+
+
+class DeviceDocument(Document):
+    """A device with its last report for each task."""
+
+    device: str
+    name: str
+    enrolled_at: str
+    revoked_at: str | None
+    tasks: tuple["DeviceTask", ...]
+
+
+class DeviceTask(Document):
+    """A device's last report for a task."""
+
+    task: str
+    version: int | None = Field(description="The version that it runs; null if it has none yet.")
+    failure: VersionFailure | None = Field(
+        description="A version that failed on the device, according to its last report."
+    )
+    pictures: int
+    errors: int
+    queued: int
+    reported_at: str
+
+
+class DevicesDocument(Document):
+    """`devices list --json`."""
+
+    devices: tuple[DeviceDocument, ...]
+
+
+class RevokedDocument(Document):
+    """`devices revoke --json`."""
+
+    devices: tuple[str, ...] = Field(description="Ids of the revoked devices.")
+
+
+class ClientDocument(Document):
+    """A device or a browser that takes part in a task's rounds."""
+
+    client: str
+    name: str | None = Field(description="Name of the device; null for a browser or an unknown device.")
+    kind: ClientKind
+    task: str
+    examples: int = Field(description="Number of its examples at `seen_at`.")
+    seen_at: str = Field(description="Last time that it asked for work, updated at most every five minutes.")
+    counted: int = Field(description="Number of accepted updates.")
+    refused: int = Field(description="Number of refused updates since the last accepted one.")
+    reason: str | None = Field(description="Reason for the last refusal.")
+    set_aside_at: str | None = Field(description="Time of its suspension; null if it is not suspended.")
+
+
+class ClientsDocument(Document):
+    """`devices clients --json`."""
+
+    clients: tuple[ClientDocument, ...]
+
+
+class RestoredDocument(Document):
+    """`devices restore --json`."""
+
+    client: str
+    tasks: tuple[str, ...] = Field(description="Tasks for which the suspension was lifted.")
+
+
+class RolloutDocument(Document):
+    """`models rollout --json` and `models rollback --json`."""
+
+    task: str
+    sequence: int
+    version: int
+    previous_version: int | None = Field(description="The version of the other devices; null if they have none.")
+    percent: int
+    state: Literal["ROLLING", "HALTED"]
+    chosen: int = Field(description="Number of enrolled devices that are selected for the version.")
+    halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
+
+
+#: Name of the schema's file -> the document.
+DEVICE_DOCUMENTS: dict[str, type[Document]] = {
+    "enrolment": EnrolmentDocument,
+    "devices": DevicesDocument,
+    "revoked": RevokedDocument,
+    "clients": ClientsDocument,
+    "restored": RestoredDocument,
+    "rollout": RolloutDocument,
+}

@@ -1,0 +1,260 @@
+"""JSON documents that commands print. Their schemas are in docs/reference/ (`python -m edgetrain.sdk.schemas`)."""
+
+from typing import Literal
+
+from pydantic import ConfigDict, Field
+
+from edgetrain.contracts import (
+    ClientSettings,
+    Contract,
+    Kind,
+    TrainingInput,
+)
+
+
+class Document(Contract):
+    """Base class of all documents. Every field is printed, including null ones, and is required in the schema."""
+
+    model_config = ConfigDict(json_schema_serialization_defaults_required=True)
+
+
+class ImportDocument(Document):
+    """`edgetrain data import --json`."""
+
+    task: str
+    dataset_id: str
+    data_bucket: str
+    index_key: str
+    source: str = Field(description="LEAF, npz, csv, generated, or split for the task's own data, split over clients.")
+    clients: int
+    examples: int
+    test_examples: int
+    validation_examples: int = Field(default=0, description="A detector's images for choosing its score threshold.")
+    examples_per_client: dict[str, int]
+    examples_per_label: dict[str, int] = Field(
+        description="Number of training examples by label, in the order of the class numbers. For a detector: objects, not images."
+    )
+    notes: tuple[str, ...] = Field(description="Notes about the import, such as skipped parts of files.")
+    program_id: str
+    program_uploaded: bool = Field(description="False if ModelsBucket already had this program.")
+
+
+class HoldOutDocument(Document):
+    """`edgetrain data hold-out --json`."""
+
+    task: str
+    dataset_id: str = Field(description="Id of the new data set, which is now the current one.")
+    clients: int
+    examples: int = Field(description="Number of training examples.")
+    tested_clients: int = Field(description="Number of clients with their own test set.")
+    tested_examples: int = Field(description="Number of examples in these test sets.")
+
+
+class TaskDocument(Document):
+    """`edgetrain tasks show --json`, and an entry of `edgetrain tasks list --json`."""
+
+    name: str
+    title: str
+    models: tuple[str, ...] = Field(description="The default first.")
+    labels: tuple[str, ...]
+    example_shape: tuple[int, ...]
+    client: ClientSettings
+    kind: Kind = Field(description="Kind of prediction.")
+    loss: str = Field(description="Keras name of the loss; `own` for a function of the task.")
+    metrics: tuple[str, ...] = Field(description="Reports and targets use the first one.")
+    sent: int | None = Field(
+        default=None,
+        description="Number of parameters in a client's update; null if it is unknown before the model is built.",
+    )
+    frozen: int | None = Field(
+        default=None, description="Number of parameters in frozen layers, which are not sent; null if it is unknown."
+    )
+    engine: Literal["native", "litert"] | None = Field(
+        default=None,
+        description="Training engine of the first model on this machine; null before its program is built, and in lists.",
+    )
+
+
+class TasksDocument(Document):
+    """`edgetrain tasks list --json`."""
+
+    tasks: tuple[TaskDocument, ...]
+
+
+class NewTaskDocument(Document):
+    """`edgetrain tasks new --json`."""
+
+    task: str
+    file: str
+
+
+class BuildDocument(Document):
+    """`edgetrain tasks build --json`."""
+
+    task: str
+    model: str
+    program_id: str
+    parameters: int
+    folder: str
+    files: tuple[str, ...]
+    uploaded_to: str | None = Field(description="Name of ModelsBucket, or null if nothing was uploaded.")
+
+
+class TrainDocument(Document):
+    """`edgetrain train --local --json`: central training on this machine."""
+
+    task: str
+    metrics: dict[str, float] = Field(description="Metrics on the same test set as for a federation.")
+    seconds: float
+    folder: str = Field(description="Folder with the same layout as /opt/ml in a SageMaker training job.")
+
+
+class TrainingDocument(Document):
+    """`edgetrain train --json`, `edgetrain trainings show --json`: a central training on SageMaker."""
+
+    training_id: str
+    task: str
+    status: Literal["RUNNING", "PROMOTED", "REJECTED", "FAILED"]
+    input: TrainingInput = Field(description="The training's input, including all defaults.")
+    dataset_id: str
+    execution_arn: str
+    created_at: str
+    ended_at: str | None
+    version: int | None = Field(description="The published version, promoted or not.")
+    why: str | None = Field(description="Reason for the status, in one sentence.")
+    error: str | None = Field(description="Class name of the error, if the training failed.")
+    metrics: dict[str, float] = Field(description="Metrics of the exported model on the test set.")
+    by_class: dict[str, float]
+    live_version: int | None = Field(description="The live version that it was compared with.")
+    live_metrics: dict[str, float] | None = Field(
+        description="Metrics of the live version; null if it could not be compared."
+    )
+    history: tuple[dict[str, float], ...] = Field(description="Metrics of each epoch, from the job's log.")
+
+
+class TrainingSummary(Document):
+    """A line of `edgetrain trainings list`."""
+
+    training_id: str
+    task: str
+    status: Literal["RUNNING", "PROMOTED", "REJECTED", "FAILED"]
+    created_at: str
+    version: int | None
+    error: str | None
+    execution_arn: str
+
+
+class TrainingsDocument(Document):
+    """`edgetrain trainings list --json`, newest first."""
+
+    trainings: tuple[TrainingSummary, ...]
+
+
+class StartedTrainingDocument(Document):
+    """`edgetrain train --detach --json`."""
+
+    training_id: str
+    execution_arn: str
+
+
+class LoopDocument(Document):
+    """`edgetrain demo-central --json`."""
+
+    first: TrainingDocument
+    second: TrainingDocument = Field(description="The second training, with corrected images of the device.")
+    corrected: int = Field(description="Number of corrected and accepted images.")
+    before: float = Field(description="AP50 of the first version on new images of the device's camera.")
+    after: float = Field(description="AP50 of the second version on the same images.")
+    picture: str = Field(description="Image file with detections before (top) and after (bottom).")
+
+
+class StatusDocument(Document):
+    """`edgetrain status --json`."""
+
+    running: bool
+    cloud: Literal["embedded", "endpoint", "aws"]
+    pid: int | None = Field(default=None, description="Process id of the embedded cloud.")
+    endpoint: str | None = None
+    web: str | None = Field(
+        default=None, description="URL of the web app without a trailing slash; null if it is not deployed."
+    )
+    data_dir: str | None = None
+    stacks: dict[str, str] = Field(default_factory=dict, description="Stack name -> CloudFormation's status.")
+
+
+class PublishedDocument(Document):
+    """`edgetrain web publish --json`."""
+
+    url: str = Field(description="URL of the web app, without a trailing slash.")
+    bucket: str
+    uploaded: tuple[str, ...] = Field(description="Keys of new and changed files.")
+    unchanged: int = Field(description="Number of unchanged files.")
+    removed: tuple[str, ...] = Field(description="Keys of deleted files from earlier versions.")
+    invalidation: str | None = Field(description="Id of the CloudFront invalidation; null if nothing changed.")
+
+
+class LogLine(Document):
+    """One event of a Lambda function's log."""
+
+    function: str = Field(description="Name of the function's state.")
+    timestamp: str = Field(description="ISO 8601, UTC.")
+    message: str
+
+
+class LogsDocument(Document):
+    """`edgetrain logs --json`, oldest first."""
+
+    lines: tuple[LogLine, ...]
+
+
+class DoctorFinding(Document):
+    """Result of one check."""
+
+    level: Literal["ok", "warn", "fail"] = Field(
+        description="warn: some features will not work, or not well; fail: Edgetrain does not work until this is fixed."
+    )
+    what: str
+    found: str
+    do: str = Field(description="Suggested fix; empty if there is no problem.")
+
+
+class DoctorDocument(Document):
+    """`edgetrain doctor --json`."""
+
+    target: Literal["embedded", "aws"]
+    healthy: bool = Field(description="True if no check failed; there may be warnings.")
+    findings: tuple[DoctorFinding, ...]
+
+
+class ErrorDetail(Document):
+    """An error."""
+
+    code: str = Field(description="Class name of the error (docs/reference/errors.md).")
+    message: str
+
+
+class ErrorDocument(Document):
+    """Document that `--json` prints if a command fails."""
+
+    error: ErrorDetail
+
+
+#: File name in docs/reference/ -> the document.
+DOCUMENTS: dict[str, type[Document]] = {
+    "import": ImportDocument,
+    "hold_out": HoldOutDocument,
+    "task": TaskDocument,
+    "tasks": TasksDocument,
+    "new_task": NewTaskDocument,
+    "build": BuildDocument,
+    "train": TrainDocument,
+    "training": TrainingDocument,
+    "trainings": TrainingsDocument,
+    "started_training": StartedTrainingDocument,
+    "loop": LoopDocument,
+    "status": StatusDocument,
+    "published": PublishedDocument,
+    "logs": LogsDocument,
+    "doctor": DoctorDocument,
+    "error": ErrorDocument,
+}

@@ -1,0 +1,70 @@
+"""Connections to a deployed federation."""
+
+from dataclasses import dataclass
+
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.outputs import Outputs, read_outputs, require
+from edgetrain.stores.base import ObjectStore
+from edgetrain.stores.executions import Executions, StepFunctionsExecutions
+from edgetrain.stores.ledger import DynamoLedger, Ledger
+from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.stores.tickets import DynamoTickets, TicketStore
+
+
+@dataclass(frozen=True)
+class Federation:
+    """Buckets, ledger, device tickets and state machine of a deployment."""
+
+    outputs: Outputs
+    data: ObjectStore
+    runs: ObjectStore
+    models: ObjectStore
+    ledger: Ledger
+    tickets: TicketStore
+    executions: Executions
+    #: True for an embedded cloud, where requests are free.
+    is_local: bool = False
+
+
+@dataclass(frozen=True)
+class Registry:
+    """Storage of published models, and the ledger of their version numbers."""
+
+    models: ObjectStore
+    ledger: Ledger
+
+
+def connect_registry(connection: Connection) -> Registry:
+    """Connect to the model registry of a deployment, which may lack the rest of a federation.
+
+    Raises:
+        CloudNotRunning: the endpoint does not respond.
+        NotDeployed: the storage stack is not deployed.
+    """
+    flat = read_outputs(connection.client("cloudformation"))
+    require(flat, ("ModelsBucket", "LedgerTable"), "the storage is")
+    return Registry(
+        models=S3ObjectStore(connection.client("s3"), flat["ModelsBucket"]),
+        ledger=DynamoLedger(connection.client("dynamodb"), flat["LedgerTable"]),
+    )
+
+
+def connect(connection: Connection) -> Federation:
+    """Connect to the federation of a deployment.
+
+    Raises:
+        CloudNotRunning: the endpoint does not respond.
+        NotDeployed: the application is not deployed.
+    """
+    outputs = Outputs.of(read_outputs(connection.client("cloudformation")))
+    s3, dynamodb = connection.client("s3"), connection.client("dynamodb")
+    return Federation(
+        outputs=outputs,
+        data=S3ObjectStore(s3, outputs.data_bucket),
+        runs=S3ObjectStore(s3, outputs.runs_bucket),
+        models=S3ObjectStore(s3, outputs.models_bucket),
+        ledger=DynamoLedger(dynamodb, outputs.ledger_table),
+        tickets=DynamoTickets(dynamodb, outputs.ledger_table),
+        executions=StepFunctionsExecutions(connection.client("stepfunctions"), outputs.state_machine_arn),
+        is_local=connection.is_local,
+    )

@@ -1,0 +1,53 @@
+"""Access to feedback with permissions in the AWS account, and boxes from a reviewer's file."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from edgetrain.contracts import ObjectRow
+from edgetrain.detection.corrections import ROW, checked_objects
+from edgetrain.errors import ObjectsInvalid
+from edgetrain.sdk.connection import Connection
+from edgetrain.sdk.outputs import read_outputs, require
+from edgetrain.stores.feedback import FeedbackStore
+from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.text.classes import Classes
+from edgetrain.text.json_files import read_json
+
+
+def connect_feedback(connection: Connection) -> FeedbackStore:
+    """Connect to the feedback store of a deployment.
+
+    Raises:
+        CloudNotRunning: the endpoint does not respond.
+        NotDeployed: the storage stack is not deployed.
+    """
+    flat = read_outputs(connection.client("cloudformation"))
+    require(flat, ("DataBucket", "LedgerTable"), "the storage is")
+    data = S3ObjectStore(connection.client("s3"), flat["DataBucket"])
+    return FeedbackStore(connection.client("dynamodb"), flat["LedgerTable"], data)
+
+
+def read_boxes(file: Path, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
+    """Read rows `[class, xmin, ymin, xmax, ymax]` from a JSON file. A class is an index into `labels`, or a label.
+
+    Raises:
+        DataFileInvalid: the file cannot be read, or is not JSON.
+        ObjectsInvalid: a row is invalid.
+    """
+    document = read_json(file, f"a list of rows {ROW}")
+    try:
+        rows = [_with_index(row, Classes(labels)) for row in document] if isinstance(document, list) else document
+        return checked_objects(rows, labels)
+    except ObjectsInvalid as error:
+        raise ObjectsInvalid(f"{file}: {error}", code=error.code) from error
+
+
+def _with_index(row: Any, classes: Classes) -> Any:
+    """Replace a label by its index. Other rows are returned unchanged."""
+    if not isinstance(row, list) or not row or not isinstance(row[0], str):
+        return row
+    number = classes.number_of(row[0])
+    if number is None:
+        raise ObjectsInvalid(f"{row[0]!r} is not a label: expected {classes.expected()}", code="class_invalid")
+    return [number, *row[1:]]

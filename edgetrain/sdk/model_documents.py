@@ -1,0 +1,145 @@
+"""JSON documents of the commands for models and object detection."""
+
+from typing import Any, Self
+
+from pydantic import Field
+
+from edgetrain.contracts import FileEntry, Manifest, Sha256
+from edgetrain.sdk.documents import Document
+
+
+class ModelVersion(Document):
+    """A published version."""
+
+    task: str
+    version: int
+    created_at: str
+    metrics: dict[str, float]
+    lineage: dict[str, Any]
+    files: tuple[FileEntry, ...]
+
+    @classmethod
+    def of(cls, manifest: Manifest) -> Self:
+        """Convert a manifest, without its format and the fields for devices."""
+        return cls.model_validate(manifest.model_dump(exclude={"format", "golden"}))
+
+
+class ModelsDocument(Document):
+    """`edgetrain models list --json`, by task, newest first."""
+
+    models: tuple[ModelVersion, ...]
+
+
+class DownloadDocument(Document):
+    """`edgetrain models download --json`."""
+
+    task: str
+    version: int
+    folder: str
+    files: tuple[FileEntry, ...]
+
+
+class PretrainedDocument(Document):
+    """`edgetrain models import-pretrained --json`."""
+
+    task: str
+    version: int
+    imported: bool = Field(description="False if it was already registered.")
+    manifest_key: str = Field(description="Key of the manifest, in ModelsBucket.")
+    source: str = Field(description="Package or repository that contains the model.")
+    licence: str = Field(description="Licence of the model (SPDX).")
+    files: tuple[FileEntry, ...]
+    endpoint: str | None = Field(
+        default=None, description="The endpoint to which the command promoted the version; null if it did not."
+    )
+
+
+class DetectedDocument(Document):
+    """A detected object. Edges are fractions (0..1) of the upright image's width and height."""
+
+    label_index: int = Field(ge=0)
+    label: str
+    score: float
+    xmin: float
+    ymin: float
+    xmax: float
+    ymax: float
+
+    @property
+    def caption(self) -> str:
+        """Return the text at its box."""
+        return f"{self.label} {self.score:.2f}"
+
+
+class DetectionsDocument(Document):
+    """`edgetrain detect --json`."""
+
+    task: str
+    model_version: int | None = Field(description="Model version of the endpoint.")
+    picture_id: str | None = Field(
+        description="Id of the image, which is stored for a day; null if images are not stored."
+    )
+    width: int = Field(description="Width of the upright image in pixels.")
+    height: int
+    detections: tuple[DetectedDocument, ...] = Field(description="Best first.")
+    out: str | None = Field(description="The image file with boxes.")
+
+
+class LookedAt(Document):
+    """A photograph of the demo."""
+
+    name: str
+    expected: str = Field(description="Label of the object in it.")
+    found: bool = Field(description="True if the object was detected.")
+    detections: tuple[DetectedDocument, ...] = Field(description="Best first.")
+    out: str = Field(description="The image file with boxes.")
+
+
+class SeenDocument(Document):
+    """`edgetrain demo-see --json`."""
+
+    photographs: tuple[LookedAt, ...]
+    screenshots: tuple[str, ...] = Field(description="Screenshots of the web app; empty if no browser is installed.")
+
+
+class VerifiedFile(Document):
+    """Comparison of a stored file with its entry in the manifest."""
+
+    name: str
+    key: str
+    sha256: Sha256 = Field(description="SHA-256 in the manifest.")
+    size: int = Field(description="Size in the manifest, in bytes.")
+    stored_sha256: Sha256 | None = Field(description="SHA-256 of the stored file; null if it is missing.")
+    stored_size: int | None
+    intact: bool
+
+
+class VerifyDocument(Document):
+    """`edgetrain models verify --json`. The exit code is 1 if a file is not intact."""
+
+    task: str
+    version: int
+    intact: bool = Field(description="True if all files are intact.")
+    files: tuple[VerifiedFile, ...]
+
+
+class PromoteDocument(Document):
+    """`edgetrain models promote --json`."""
+
+    task: str
+    version: int = Field(description="The version that is now live.")
+    previous_version: int | None = Field(description="The version that was promoted before; null if there was none.")
+    endpoint: str = Field(description="Name of the SageMaker endpoint.")
+
+
+#: Name of the schema's file -> the document.
+MODEL_DOCUMENTS: dict[str, type[Document]] = {
+    "model": ModelVersion,
+    "models": ModelsDocument,
+    "download": DownloadDocument,
+    "pretrained": PretrainedDocument,
+    "detections": DetectionsDocument,
+    "seen": SeenDocument,
+    "verify": VerifyDocument,
+    "promote": PromoteDocument,
+}

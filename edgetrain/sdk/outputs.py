@@ -1,0 +1,166 @@
+"""Reads the stack outputs of the deployed application."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from botocore.exceptions import ClientError, EndpointConnectionError
+
+from edgetrain.deployment.naming import prefix_of
+from edgetrain.errors import CloudNotRunning, NotDeployed
+from edgetrain.stores.failures import code_of
+
+if TYPE_CHECKING:
+    from mypy_boto3_cloudformation import CloudFormationClient
+    from mypy_boto3_cloudformation.type_defs import StackTypeDef
+
+#: The application's stacks (stacks/application.py) in the order of deployment, without a prefix.
+STACKS = (
+    "EdgetrainStorage",
+    "EdgetrainIdentity",
+    "EdgetrainFederated",
+    "EdgetrainInference",
+    "EdgetrainCentral",
+    "EdgetrainEdge",
+    "EdgetrainObservability",
+)
+#: The stack of the mask keeper, which is only deployed if a setting asks for it, after the user pool.
+MASK_KEEPER = "EdgetrainMaskKeeper"
+#: Outputs that the CDK adds for references between the stacks.
+BETWEEN_STACKS = ("ExportsOutput", "PublishOutput")
+#: Suffix of the outputs for endpoints, such as `ObjectsEndpoint`.
+ENDPOINT = "Endpoint"
+
+#: Outputs of the required stacks.
+ALWAYS = ("DataBucket", "RunsBucket", "ModelsBucket", "LedgerTable", "StateMachineArn")
+#: Outputs of EdgetrainIdentity and EdgetrainEdge.
+OPTIONAL = (
+    *("UserPoolId", "SignInUrl", "ApiId", "ApiUrl", "AuthorizerId"),
+    *("WebClientId", "WebUrl", "WebBucket", "DistributionId"),
+)
+
+
+@dataclass(frozen=True)
+class Outputs:
+    """Physical names of the deployed resources.
+
+    If the stacks of the API are not deployed, their fields are None and `endpoints` (task -> endpoint) is empty; `needed` then raises an
+    error with an explanation.
+    """
+
+    data_bucket: str
+    runs_bucket: str
+    models_bucket: str
+    ledger_table: str
+    state_machine_arn: str
+    user_pool_id: str | None = None
+    sign_in_url: str | None = None
+    api_id: str | None = None
+    api_url: str | None = None
+    authorizer_id: str | None = None
+    web_client_id: str | None = None
+    web_url: str | None = None
+    web_bucket: str | None = None
+    distribution_id: str | None = None
+    endpoints: Mapping[str, str] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, flat: Mapping[str, str]) -> "Outputs":
+        """Convert the result of `read_outputs`.
+
+        Raises:
+            NotDeployed: a required output is missing.
+        """
+        require(flat, ALWAYS, "the application is")
+        fields: dict[str, Any] = {_field(name): flat[name] for name in (*ALWAYS, *OPTIONAL) if name in flat}
+        return cls(**fields, endpoints=endpoints_of(flat))
+
+    def needed(self, name: str) -> str:
+        """Return the value of an optional field.
+
+        Raises:
+            NotDeployed: its stack is not deployed.
+        """
+        value: str | None = getattr(self, name)
+        if value is None:
+            raise not_deployed("the API is", [name])
+        return value
+
+
+def endpoints_of(flat: Mapping[str, str]) -> dict[str, str]:
+    """Return task -> name of its endpoint."""
+    return {name.removesuffix(ENDPOINT).lower(): value for name, value in flat.items() if name.endswith(ENDPOINT)}
+
+
+def require(flat: Mapping[str, str], names: Sequence[str], what: str) -> None:
+    """Raise `NotDeployed` if one of `names` is missing. `what` starts the message, such as "the API is"."""
+    if missing := [name for name in names if name not in flat]:
+        raise not_deployed(what, missing)
+
+
+def not_deployed(what: str, missing: Sequence[str]) -> NotDeployed:
+    """Return the error for missing outputs. `what` is a subject with a verb, such as "the API is"."""
+    it = "them" if what.endswith(" are") else "it"
+    return NotDeployed(
+        f"{what} not deployed in this cloud (no {', '.join(missing)}): deploy {it} with `edgetrain up` or, on AWS, "
+        "`cdk deploy --all`"
+    )
+
+
+def _field(output: str) -> str:
+    """Return the field of an output: `ApiUrl` -> `api_url`."""
+    return re.sub(r"(?<!^)(?=[A-Z])", "_", output).lower()
+
+
+def stack_names() -> tuple[str, ...]:
+    """Return the names of the application's stacks, with the prefix from the environment.
+
+    Raises:
+        UsageError: the prefix is invalid.
+    """
+    return tuple(prefix_of() + name for name in STACKS)
+
+
+def read_outputs(cloudformation: "CloudFormationClient") -> dict[str, str]:
+    """Return the outputs of all deployed stacks of the application in one mapping.
+
+    Raises:
+        CloudNotRunning: the endpoint does not respond.
+    """
+    return read_stacks(cloudformation)[1]
+
+
+def read_stacks(cloudformation: "CloudFormationClient") -> tuple[dict[str, str], dict[str, str]]:
+    """Return the deployed stacks of the application with their status, and their outputs as in `read_outputs`.
+
+    Raises:
+        CloudNotRunning: the endpoint does not respond.
+    """
+    stacks = tuple(_stacks(cloudformation))
+    outputs = {
+        output["OutputKey"]: output["OutputValue"]
+        for stack in stacks
+        for output in stack.get("Outputs", [])
+        if not output["OutputKey"].startswith(BETWEEN_STACKS)
+    }
+    return {stack["StackName"]: stack["StackStatus"] for stack in stacks}, outputs
+
+
+def _stacks(cloudformation: "CloudFormationClient") -> "Iterator[StackTypeDef]":
+    try:
+        for name in stack_names():
+            yield from _describe(cloudformation, name)
+    except EndpointConnectionError as error:
+        raise CloudNotRunning(
+            f"no cloud responds at {cloudformation.meta.endpoint_url}: start one with `edgetrain up`"
+        ) from error
+
+
+def _describe(cloudformation: "CloudFormationClient", name: str) -> "list[StackTypeDef]":
+    try:
+        return cloudformation.describe_stacks(StackName=name)["Stacks"]
+    except ClientError as error:
+        if code_of(error) != "ValidationError":  # the stack does not exist
+            raise
+        return []

@@ -1,0 +1,208 @@
+"""Estimates the time, data transfer and cost of a run before it starts."""
+
+import os
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice, pairwise
+from statistics import mean, median
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.contracts import ClientSettings, DataIndex, ProgramPointer, RunInput, RunRecord, TaskSpec
+from edgetrain.errors import UsageError
+from edgetrain.federated import weights
+from edgetrain.federated.input_checks import parse_input
+from edgetrain.federated.strategies import get_strategy, state_names
+from edgetrain.reporting import prices
+from edgetrain.reporting.costs import LONGEST_STEP, batches, kept_bytes, lines_of
+from edgetrain.reporting.facts import CountedRound, RoundFacts
+from edgetrain.reporting.forecast import Duration, Work, forecast
+from edgetrain.reporting.reading import read_last_rounds
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.steps import examples_trained
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.privacy import plan_privacy
+from edgetrain.sdk.run_documents import PlanDocument
+from edgetrain.stores.base import read_verified
+from edgetrain.stores.current_task import file_of, read_index, read_program
+from edgetrain.stores.strategy_code import read_strategy_code
+
+#: Number of recent runs that an estimate is based on, and of rounds in each.
+RUNS, ROUNDS = 8, 20
+#: Number of examples for measuring the training time if the task has no finished run.
+MEASURED_EXAMPLES: Final = 64
+#: Work and duration of a round in an embedded cloud on two processors, used if there is no finished run.
+UNRECORDED: Final = (
+    Work(batches=10, lanes=2, client_seconds=1.0, update_bytes=1_500_000),
+    Duration(training=1.7, closing=0.7, evaluating=0.15, between=0.1),
+)
+
+
+@dataclass(frozen=True)
+class _Recorded:
+    """The last rounds of one run."""
+
+    run: RunRecord
+    rounds: Sequence[RoundFacts]
+
+    @property
+    def seconds_of_an_example(self) -> float | None:
+        """Return the clients' mean training time for one example in one pass, or None if it was not reported."""
+        known = [round_ for round_ in self.rounds if round_.accepted and round_.client_seconds]
+        trained = sum(_trained(round_.examples / round_.accepted, round_.accepted, self.run.client) for round_ in known)
+        return sum(round_.client_seconds for round_ in known) / trained if trained else None
+
+    def work(self, round_: RoundFacts, *, is_local: bool) -> Work:
+        """Return the work of a round."""
+        functions = batches(self.run.input, round_)
+        return Work(
+            batches=functions,
+            lanes=_lanes(functions, is_local=is_local),
+            client_seconds=round_.client_seconds,
+            update_bytes=round_.update_bytes or 0,
+        )
+
+
+def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
+    """Estimate the time, data transfer and cost of a run with this input.
+
+    Raises:
+        InvalidRunInput: a field is invalid; the message names it.
+        DataNotFound: the task has no data.
+        UsageError: the run has no clients that are Lambda functions.
+    """
+    wanted = parse_input(dict(run_input))
+    index = read_index(federation.data, wanted.task)
+    program, spec = read_program(federation.models, index)
+    wanted = wanted.fitted_to(len(index.clients), wanted.defaults_for(spec, index))
+    if not wanted.functions:
+        raise UsageError(
+            "a plan covers only clients that are Lambda functions: expected clients_per_round of 1 or more"
+        )
+    recorded = list(_recorded(federation))
+    alike = [run for run in recorded if run.run.program_id == program.program_id]
+    settings = wanted.client_settings(spec.client)
+    known = [rate for run in alike if (rate := run.seconds_of_an_example) is not None]
+    rate = median(known) if known else _measured(federation, index, program, spec, settings)
+    examples = mean(client.num_examples for client in index.clients)
+    a_model = spec.exchanged(settings).model_bytes
+    functions = min(wanted.max_concurrency, wanted.functions)
+    work = Work(
+        batches=functions,
+        lanes=_lanes(functions, is_local=federation.is_local),
+        client_seconds=rate * _trained(examples, wanted.functions, settings),
+        update_bytes=wanted.functions * _update_bytes(alike, a_model),
+    )
+    rounds = [
+        (run.work(one, is_local=federation.is_local), duration)
+        for run in recorded
+        for one, duration in zip(run.rounds, durations(run.rounds), strict=True)
+    ]
+    expected = forecast(rounds or [UNRECORDED], work)
+    code = read_strategy_code(federation.models, wanted.strategy)
+    arrays = len(state_names(get_strategy(wanted.strategy, code=code)))
+    played = _rounds(wanted, work, expected, arrays)
+    lines = lines_of(played, wanted, a_model)
+    return PlanDocument(
+        task=wanted.task,
+        rounds=wanted.rounds,
+        clients_per_round=wanted.functions,
+        seconds=round(wanted.rounds * expected.seconds, 1),
+        seconds_per_round=round(expected.seconds, 2),
+        update_bytes=wanted.rounds * work.update_bytes,
+        kept_bytes=kept_bytes(played, a_model),
+        dollars=round(sum(line.dollars for line in lines), 6),
+        prices_of=prices.DATE,
+        recorded_runs=tuple(run.run.run_id for run in recorded),
+        is_measured=not known,
+        sent=spec.exchanged(settings).parameters,
+        frozen=spec.constants,
+        privacy=None if wanted.privacy is None else plan_privacy(wanted, len(index.clients)),
+    )
+
+
+def durations(rounds: Sequence[RoundFacts]) -> list[Duration]:
+    """Return the durations of each round's phases. The last round gets the median pause."""
+    between = [max(0.0, after.started_at - before.ended_at) for before, after in pairwise(rounds)]
+    usual = median(between) if between else 0.0
+    return [
+        Duration(
+            training=(round_.sealed_at or round_.closed_at) - round_.started_at,
+            closing=round_.closed_at - (round_.sealed_at or round_.closed_at),
+            evaluating=round_.ended_at - round_.closed_at,
+            between=min(gap, LONGEST_STEP),
+        )
+        for round_, gap in zip(rounds, [*between, usual], strict=True)
+    ]
+
+
+def _recorded(federation: Federation) -> Iterator[_Recorded]:
+    """Read the newest runs with finished rounds, except runs with devices, whose rounds include waiting times."""
+    rows = (row for row in federation.ledger.runs() if row.rounds_done)
+    for row in islice(rows, RUNS):
+        run, rounds = read_last_rounds(federation, row.run_id, ROUNDS)
+        if rounds and not run.input.devices:
+            yield _Recorded(run, rounds[1:] or rounds)  # the first one may have waited for functions to start
+
+
+def _lanes(functions: int, *, is_local: bool) -> int:
+    """Return the number of functions that compute in parallel: on AWS, each has its own processor."""
+    return min(functions, os.cpu_count() or 1) if is_local else functions
+
+
+def _trained(examples: float, clients: int, settings: ClientSettings) -> int:
+    """Return the number of examples that clients process in all passes. `examples` is the number for each client."""
+    return clients * examples_trained(max(1, round(examples)), settings)
+
+
+def _update_bytes(alike: Sequence[_Recorded], a_model: int) -> int:
+    """Return the recorded median size of an update, or the size of the model."""
+    sizes = [
+        round_.update_bytes / round_.accepted
+        for run in alike
+        for round_ in run.rounds
+        if round_.update_bytes and round_.accepted and not round_.refused
+    ]
+    return round(median(sizes)) if sizes else a_model
+
+
+def _measured(
+    federation: Federation, index: DataIndex, program: ProgramPointer, spec: TaskSpec, settings: ClientSettings
+) -> float:
+    """Train on some test examples on this machine. Returns the seconds for one example in one pass."""
+    files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
+    body, base = (read_verified(federation.models, entry.key, entry.sha256) for entry in files)
+    examples = weights.decode(read_verified(federation.data, index.test.key, index.test.sha256))
+    few = {name: array[:MEASURED_EXAMPLES] for name, array in examples.items()}
+    trainer, rng = TrainingProgram(body, spec), np.random.default_rng(0)
+    x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
+    began = time.perf_counter()
+    trainer.train(weights.decode(base), x, y, settings, rng, deadline=None)
+    return (time.perf_counter() - began) / examples_trained(len(x), settings)
+
+
+def _rounds(wanted: RunInput, work: Work, expected: Duration, arrays: int) -> list[CountedRound]:
+    """Return the planned rounds in the form that reports use. `arrays`: number of arrays in the strategy's state."""
+    found = []
+    for number in range(wanted.rounds):
+        started = number * expected.seconds
+        sealed = started + expected.training
+        closed = sealed + expected.closing
+        found.append(
+            CountedRound(
+                clients=wanted.functions,
+                accepted=wanted.functions,
+                tiles=-(-wanted.functions // wanted.updates_per_tile),
+                state_arrays=arrays,
+                client_seconds=work.client_seconds,
+                update_bytes=work.update_bytes,
+                started_at=started,
+                sealed_at=sealed,
+                closed_at=closed,
+                evaluated_at=closed + expected.evaluating,
+            )
+        )
+    return found

@@ -1,0 +1,130 @@
+"""Rolls model versions out to some or all devices, and back.
+
+The publisher signs an order (`RolloutOrder`) for each roll-out and each rollback. The percentage of devices is stored in the ledger without
+a signature, so changing it or halting a roll-out needs none.
+"""
+
+import base64
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, Rollout, RolloutOrder, Signed
+from edgetrain.errors import DataInvalid, ModelNotFound, UsageError
+from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
+from edgetrain.sdk.device_documents import RolloutDocument
+from edgetrain.sdk.publisher import Publisher
+from edgetrain.stores.base import ObjectStore
+from edgetrain.stores.devices import DeviceStore
+from edgetrain.support.p256 import is_signed
+
+#: Files of a version that devices need.
+NEEDED = (keys.MODEL_FILE, keys.DETECTOR_FILE)
+
+
+@dataclass(frozen=True)
+class Rollouts:
+    """The roll-outs of one deployment."""
+
+    devices: DeviceStore
+    models: ObjectStore
+    publisher: Publisher
+    now: Callable[[], datetime]
+
+    def roll_out(self, manifest: Manifest, percent: int) -> RolloutDocument:
+        """Roll a version out to `percent` of the devices. The others run the previous version.
+
+        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out.
+
+        Raises:
+            ModelNotFound: the version is not a detector.
+            DataInvalid: the manifest was changed after it was signed.
+        """
+        names = {entry.name for entry in manifest.files}
+        if missing := [name for name in NEEDED if name not in names]:
+            raise ModelNotFound(
+                f"version {manifest.version} of task {manifest.task!r} has no {' and no '.join(missing)}: devices can only run detectors"
+            )
+        self._sign_manifest(manifest)
+
+        def changed(current: Rollout | None) -> Rollout:
+            if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
+                return self._to(current.order, current.ordered, percent)
+            return self._ordered(current, manifest.task, manifest.version, _settled(current, manifest.version), percent)
+
+        return _document(self.devices.change_rollout(manifest.task, changed))
+
+    def roll_back(self, task: str) -> RolloutDocument:
+        """Return all devices to the version before the task's last roll-out.
+
+        Raises:
+            UsageError: there is no previous version.
+        """
+
+        def changed(current: Rollout | None) -> Rollout:
+            previous = None if current is None else current.ordered.previous
+            if previous is None:
+                raise UsageError(f"task {task!r} has no previous roll-out to return to")
+            return self._ordered(current, task, previous, None, 100)
+
+        return _document(self.devices.change_rollout(task, changed))
+
+    def _ordered(self, current: Rollout | None, task: str, version: int, previous: int | None, percent: int) -> Rollout:
+        """Return a roll-out with a new signed order."""
+        order = RolloutOrder(
+            task=task,
+            sequence=1 if current is None else current.ordered.sequence + 1,
+            version=version,
+            previous=previous,
+            ordered_at=self.now().isoformat(timespec="seconds"),
+        )
+        body = order.model_dump_json()
+        signature = base64.b64encode(self.publisher.sign(body.encode())).decode()
+        return self._to(Signed(body=body, signature=signature), order, percent)
+
+    def _to(self, signed: Signed, order: RolloutOrder, percent: int) -> Rollout:
+        enrolled = [row.device for row in self.devices.devices() if row.revoked_at is None]
+        chosen = sum(is_chosen(order, percent, device) for device in enrolled)
+        return Rollout(
+            order=signed,
+            percent=percent,
+            chosen=chosen,
+            halts_at=failures_that_halt(chosen),
+            changed_at=self.now().isoformat(timespec="seconds"),
+        )
+
+    def _sign_manifest(self, manifest: Manifest) -> None:
+        """Store a signature of the manifest, unless it exists."""
+        body = self.models.get(keys.model_file(manifest.task, manifest.version, keys.MANIFEST_FILE))
+        key = keys.model_file(manifest.task, manifest.version, keys.SIGNATURE_FILE)
+        if self.models.find(key) is None:
+            self.models.put_once(key, self.publisher.sign(body))
+        if not is_signed(self.publisher.public_key(), self.models.get(key), body):
+            raise DataInvalid(
+                f"{key} does not match the manifest: version {manifest.version} was changed after it was signed"
+            )
+
+
+def _settled(current: Rollout | None, version: int) -> int | None:
+    """Return the version for the other devices: that of the current roll-out if it reached all devices, else its previous version."""
+    if current is None:
+        return None
+    order = current.ordered
+    whole = current.state == "ROLLING" and current.percent == 100
+    settled = order.version if whole else order.previous
+    return None if settled == version else settled
+
+
+def _document(rollout: Rollout) -> RolloutDocument:
+    order = rollout.ordered
+    return RolloutDocument(
+        task=order.task,
+        sequence=order.sequence,
+        version=order.version,
+        previous_version=order.previous,
+        percent=rollout.percent,
+        state=rollout.state,
+        chosen=rollout.chosen,
+        halts_at=rollout.halts_at,
+    )

@@ -1,0 +1,240 @@
+"""JSON documents about federated runs: what was played, planned, verified and reported."""
+
+from typing import Literal
+
+from pydantic import Field
+
+from edgetrain.contracts import (
+    ClientKind,
+    ClientSettings,
+    MetricSpread,
+    NumberFormat,
+    RoundNumber,
+    RunInput,
+    Sha256,
+    StatePointer,
+)
+from edgetrain.sdk.documents import Document
+from edgetrain.stores.executions import Status
+
+
+class UpdateDocument(Document):
+    """An accepted update of a round."""
+
+    client: str
+    key: str = Field(
+        description="Key in RunsBucket. The object has safetensors: float32 deltas with the global model's tensor names."
+    )
+    version_id: str = Field(description="S3 version of the object that was aggregated.")
+    num_examples: int
+    sha256: Sha256
+    kind: ClientKind = Field(description="Type of client: a Lambda function, an enrolled device, or a browser.")
+
+
+class RefusedDocument(Document):
+    """A client whose update was refused or is missing."""
+
+    client: str
+    error: str = Field(description="Class name of the reason (docs/reference/errors.md).")
+    message: str
+    kind: ClientKind
+
+
+class RoundDocument(Document):
+    """One closed round."""
+
+    round: RoundNumber
+    metrics: dict[str, float] = Field(
+        description="Metrics of the next global model on the test set; empty before the evaluation."
+    )
+    client_metrics: dict[str, MetricSpread] = Field(
+        description="Each metric over the clients' own test sets (`evaluation_clients`); empty if no client evaluates."
+    )
+    accuracy: float | None = Field(description="metrics.accuracy, if the task has it.")
+    loss: float | None = Field(description="metrics.loss.")
+    train_loss: float | None = Field(description="Mean training loss of the clients.")
+    examples: int = Field(description="Number of examples of the accepted updates.")
+    global_key: str = Field(description="Key of the model at the start of the round, in RunsBucket.")
+    global_sha256: Sha256
+    next_global_key: str = Field(description="Key of the resulting model, in RunsBucket.")
+    next_global_sha256: Sha256
+    number_format: NumberFormat = Field(description="Fixed-point format of the round's sums.")
+    client_learning_rate: float = Field(description="Learning rate of the clients in this round.")
+    server_learning_rate: float = Field(description="Learning rate of the server in this round.")
+    state: tuple[StatePointer, ...] = Field(
+        description="State of the strategy after the round, in RunsBucket, as raw little-endian float64; empty for fedavg."
+    )
+    updates: tuple[UpdateDocument, ...]
+    refused: tuple[RefusedDocument, ...]
+    seconds: float = Field(
+        description="Duration from the selection of clients to the evaluation, or to the end of aggregation without an evaluation."
+    )
+    epsilon: float | None = Field(
+        default=None, description="Privacy loss per client of a private run, from its first round to this one."
+    )
+
+
+class ModelDocument(Document):
+    """The published model of a run. All fields except `task` are null before it is published."""
+
+    task: str
+    version: int | None = None
+    manifest_key: str | None = Field(default=None, description="Key of the manifest, in ModelsBucket.")
+    key: str | None = Field(default=None, description="Key of the weights, in ModelsBucket.")
+    sha256: Sha256 | None = Field(default=None, description="SHA-256 of the weights.")
+    metrics: dict[str, float] | None = None
+
+
+class RunDocument(Document):
+    """`edgetrain federate --json`, `edgetrain runs show RUN --json`."""
+
+    run_id: str
+    execution_arn: str = Field(description="The latest execution of the run.")
+    status: Status
+    error: str | None = Field(default=None, description="Class name of the error, if the run failed.")
+    cause: str | None = Field(default=None, description="Message of the error.")
+    created_at: str
+    runs_bucket: str = Field(description="Bucket of all keys below, except those of the model.")
+    models_bucket: str
+    dataset_id: str
+    program_id: str
+    input: RunInput = Field(description="The run's input, including all defaults.")
+    client: ClientSettings = Field(
+        description="Training settings of the clients: those of the task, overridden by those of the run."
+    )
+    statistics: tuple[str, ...] = Field(
+        default=(),
+        description="Tensors that are always averaged, regardless of the strategy: moving means and variances.",
+    )
+    model: ModelDocument
+    rounds: tuple[RoundDocument, ...]
+
+
+class PrivacyPlan(Document):
+    """The maximum privacy loss of a private run per client, and its noise."""
+
+    clients: int = Field(
+        description="Number of clients in the data, of which each is selected for a round independently."
+    )
+    clients_per_round: int = Field(description="Expected number of clients in each round.")
+    rounds: int
+    noise_multiplier: float = Field(description="Standard deviation of the noise, as a multiple of the clip norm.")
+    epsilon: float
+    delta: float
+
+
+class PlanDocument(Document):
+    """`edgetrain plan --json`: estimates for a run."""
+
+    task: str
+    rounds: int
+    clients_per_round: int
+    seconds: float = Field(description="Estimated duration of all rounds in this cloud.")
+    seconds_per_round: float
+    update_bytes: int = Field(description="Size of all updates that clients send.")
+    kept_bytes: int = Field(description="Size of the data that the run stores in RunsBucket.")
+    dollars: float = Field(description="Cost on AWS, by list prices; the embedded cloud is free.")
+    prices_of: str = Field(description="Date of the prices.")
+    recorded_runs: tuple[str, ...] = Field(
+        description="Finished runs in this cloud that the estimates are based on, newest first."
+    )
+    is_measured: bool = Field(
+        description="True if the training time was measured on this machine, because no run of the task's program is available."
+    )
+    sent: int = Field(default=0, description="Number of parameters in a client's update.")
+    frozen: int = Field(default=0, description="Number of parameters in frozen layers, which are not sent.")
+    privacy: PrivacyPlan | None = Field(default=None, description="Null if the run is not private.")
+
+
+class StartedDocument(Document):
+    """`edgetrain federate --detach --json`."""
+
+    run_id: str
+    execution_arn: str
+
+
+class RunSummary(Document):
+    """A line of `edgetrain runs list`."""
+
+    run_id: str
+    task: str
+    status: Status
+    created_at: str
+    rounds_done: int
+    rounds: int
+    model_version: int | None = None
+    error: str | None = None
+    execution_arn: str
+
+
+class RunsDocument(Document):
+    """`edgetrain runs list --json`, newest first."""
+
+    runs: tuple[RunSummary, ...]
+
+
+class VerifiedRound(Document):
+    """Result of the verification of a round."""
+
+    round: RoundNumber
+    updates: int = Field(description="Number of updates according to the round's record.")
+    recomputed: bool = Field(
+        description="True if record, model and state were recomputed from the updates with identical bits."
+    )
+    chained: bool = Field(
+        description="True if the record has the SHA-256 of the previous records (those of older versions do not)."
+    )
+    closed_sha256: Sha256 | None = Field(description="SHA-256 of the round's closed.json; null if it is missing.")
+    is_summed: bool = Field(
+        default=False,
+        description="True if the noise of a private round was not recomputed, and the sums of its updates are identical.",
+    )
+
+
+class FindingDocument(Document):
+    """An object that is missing, altered or different."""
+
+    code: Literal["missing", "unreadable", "altered", "chain", "differs"] = Field(
+        description="The object is missing; is not a valid record; differs from its recorded SHA-256; does not refer to the previous "
+        "record; or differs from the recomputed one."
+    )
+    key: str = Field(description="Key in RunsBucket, or in ModelsBucket if it starts with programs/.")
+    message: str
+    round: RoundNumber | None = Field(description="Null if the object belongs to the whole run.")
+    client: str | None = Field(description="The client, if the object is an update.")
+    version_id: str | None = Field(description="S3 version of the update.")
+    byte: int | None = Field(
+        description="Offset of the first different byte; null if only the expected SHA-256 is known."
+    )
+
+
+class VerifiedRunDocument(Document):
+    """`edgetrain verify --json`."""
+
+    run_id: str
+    verified: bool = Field(description="True if there are no findings, and every closed round was recomputed.")
+    chained: bool = Field(description="True if the records of all rounds form a hash chain.")
+    head_sha256: Sha256 | None = Field(
+        description="SHA-256 of the last closed.json. With a hash chain, it covers all records."
+    )
+    rounds: tuple[VerifiedRound, ...]
+    findings: tuple[FindingDocument, ...]
+
+
+class ReportDocument(Document):
+    """`edgetrain report --json`."""
+
+    runs: tuple[str, ...] = Field(description="Ids of the runs, or the id of one central training.")
+    file: str = Field(description="Absolute path of the report.")
+    size: int = Field(description="Size in bytes.")
+
+
+#: File name in docs/reference/ -> the document.
+RUN_DOCUMENTS: dict[str, type[Document]] = {
+    "run": RunDocument,
+    "plan": PlanDocument,
+    "started": StartedDocument,
+    "runs": RunsDocument,
+    "report": ReportDocument,
+    "verified_run": VerifiedRunDocument,
+}

@@ -1,0 +1,172 @@
+"""Lists, reads and stops runs."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from edgetrain import errors, keys
+from edgetrain.contracts import Cohort, Manifest, RunRecord, RunRow, TaskSpec
+from edgetrain.errors import EdgetrainError, RunFailed, UsageError
+from edgetrain.federated.schedules import client_rate, server_rate
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.run_documents import (
+    ModelDocument,
+    RefusedDocument,
+    RoundDocument,
+    RunDocument,
+    RunSummary,
+    UpdateDocument,
+)
+from edgetrain.stores.base import find_record, read_record
+from edgetrain.stores.current_task import find_index
+from edgetrain.stores.run_history import (
+    PlayedRound,
+    RunHistory,
+    RunState,
+    find_row,
+    not_found,
+    read_rounds,
+    read_run_record,
+    settled,
+)
+
+
+def stop_run(federation: Federation, run_id: str) -> None:
+    """Stop a run's execution and its successors. The run keeps its finished steps, and `resume_run` continues it.
+
+    Raises:
+        RunNotFound: the run does not exist.
+        UsageError: the run is not running.
+    """
+    state = state_of(federation, run_id)
+    if state.status != "RUNNING":
+        raise UsageError(f"run {run_id!r} is not running: its status is {state.status}")
+    federation.executions.stop(state.row.execution_arn, "stopped with `edgetrain runs stop`")
+
+
+def list_runs(federation: Federation) -> Iterator[RunSummary]:
+    """List all runs, newest first."""
+    for row in federation.ledger.runs():
+        state = settled(federation.ledger, federation.executions.describe, row)
+        yield RunSummary(
+            run_id=row.run_id,
+            task=row.task,
+            status=state.status,
+            created_at=row.created_at,
+            rounds_done=state.row.rounds_done,
+            rounds=row.rounds,
+            model_version=state.row.model_version,
+            error=state.error,
+            execution_arn=row.execution_arn,
+        )
+
+
+def count_clients(federation: Federation, run_input: Mapping[str, Any]) -> int | None:
+    """Return the number of clients in the data of a run with this input, or None if the task has no data."""
+    record = None
+    if run_input.get("run_id") is not None:
+        record = find_record(federation.runs, keys.run_record(run_input["run_id"]), RunRecord)
+    if record is not None:
+        return record.clients
+    index = find_index(federation.data, run_input["task"])
+    return None if index is None else len(index.clients)
+
+
+def state_of(federation: Federation, run_id: str) -> RunState:
+    """Return the state of a run.
+
+    Raises:
+        RunNotFound: the run does not exist.
+    """
+    row = find_row(federation.ledger, run_id) if keys.is_id(run_id) else None
+    if row is None:
+        raise not_found(run_id)
+    return settled(federation.ledger, federation.executions.describe, row)
+
+
+def failure(code: str | None, cause: str | None) -> EdgetrainError:
+    """Convert the error of an execution to the exception of this name, or to `RunFailed`."""
+    kind = getattr(errors, code or "", None)
+    if isinstance(kind, type) and issubclass(kind, EdgetrainError):
+        return kind(cause or kind.__name__)
+    return RunFailed(
+        ": ".join(part for part in (code, cause) if part) or "the execution failed without an error message"
+    )
+
+
+def read_run(federation: Federation, run_id: str) -> RunDocument:
+    """Read the document of a run from its records.
+
+    Raises:
+        RunNotFound: the run does not exist.
+    """
+    state = state_of(federation, run_id)
+    record = read_run_record(federation.runs, run_id)
+    history = RunHistory(federation.runs, federation.ledger, federation.tickets)
+    spec = find_record(federation.models, keys.program_file(record.task, record.program_id, keys.SPEC_FILE), TaskSpec)
+
+    def read_round(number: int) -> RoundDocument | None:
+        played = history.closed(run_id, number)
+        return None if played is None else round_document(record, history.cohort(run_id, number), played)
+
+    return RunDocument(
+        run_id=run_id,
+        execution_arn=state.row.execution_arn,
+        status=state.status,
+        error=state.error,
+        cause=state.cause,
+        created_at=record.created_at,
+        runs_bucket=federation.outputs.runs_bucket,
+        models_bucket=federation.outputs.models_bucket,
+        dataset_id=record.dataset_id,
+        program_id=record.program_id,
+        input=record.input,
+        client=record.client,
+        statistics=() if spec is None else spec.exchanged(record.client).statistics,
+        model=_model(federation, state.row),
+        rounds=tuple(read_rounds(state.row.rounds, read_round)),
+    )
+
+
+def round_document(run: RunRecord, cohort: Cohort, played: PlayedRound) -> RoundDocument:
+    """Return the document of a closed round."""
+    closed = played.closed
+    return RoundDocument(
+        round=closed.round,
+        metrics=dict(played.metrics),
+        client_metrics=dict(played.spread),
+        accuracy=played.metrics.get("accuracy"),
+        loss=played.metrics.get("loss"),
+        train_loss=closed.train_loss,
+        examples=closed.examples,
+        global_key=closed.base.key,
+        global_sha256=closed.base.sha256,
+        next_global_key=closed.next.key,
+        next_global_sha256=closed.next.sha256,
+        number_format=cohort.number_format,
+        client_learning_rate=client_rate(run, cohort),
+        server_learning_rate=server_rate(run, cohort),
+        state=closed.state,
+        updates=tuple(UpdateDocument(**entry.model_dump()) for entry in closed.updates),
+        refused=tuple(
+            RefusedDocument(client=refusal.client, error=refusal.error, message=refusal.message, kind=refusal.kind)
+            for refusal in closed.refused
+        ),
+        seconds=round(played.seconds, 3),
+        epsilon=None if closed.privacy is None else closed.privacy.epsilon,
+    )
+
+
+def _model(federation: Federation, row: RunRow) -> ModelDocument:
+    if row.model_version is None:
+        return ModelDocument(task=row.task)
+    manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
+    manifest = read_record(federation.models, manifest_key, Manifest)
+    weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
+    return ModelDocument(
+        task=row.task,
+        version=row.model_version,
+        manifest_key=manifest_key,
+        key=weights.key,
+        sha256=weights.sha256,
+        metrics=manifest.metrics,
+    )

@@ -1,0 +1,52 @@
+"""Writes the JSON Schemas of the documents: `python -m edgetrain.sdk.schemas docs/reference`."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+from edgetrain.sdk.comparison_documents import COMPARISON_DOCUMENTS
+from edgetrain.sdk.device_documents import DEVICE_DOCUMENTS
+from edgetrain.sdk.documents import DOCUMENTS
+from edgetrain.sdk.feedback_documents import FEEDBACK_DOCUMENTS
+from edgetrain.sdk.model_documents import MODEL_DOCUMENTS
+from edgetrain.sdk.privacy_documents import PRIVACY_DOCUMENTS
+from edgetrain.sdk.run_documents import RUN_DOCUMENTS
+from edgetrain.sdk.user_documents import USER_DOCUMENTS
+
+DIALECT = "https://json-schema.org/draft/2020-12/schema"
+
+
+def schemas() -> dict[str, dict[str, Any]]:
+    """Return file name -> schema. All fields are required, because null fields are printed as well."""
+    return {
+        f"{name}.schema.json": {"$schema": DIALECT, **document.model_json_schema(mode="serialization")}
+        for name, document in (
+            DOCUMENTS
+            | COMPARISON_DOCUMENTS
+            | MODEL_DOCUMENTS
+            | PRIVACY_DOCUMENTS
+            | RUN_DOCUMENTS
+            | FEEDBACK_DOCUMENTS
+            | DEVICE_DOCUMENTS
+            | USER_DOCUMENTS
+        ).items()
+    }
+
+
+def text_of(schema: dict[str, Any]) -> str:
+    """Format a schema for its file."""
+    return json.dumps(schema, indent=2, ensure_ascii=False) + "\n"
+
+
+def main(folder: Path) -> None:
+    """Write every schema into `folder`."""
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, schema in schemas().items():
+        (folder / name).write_text(text_of(schema))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit("usage: python -m edgetrain.sdk.schemas FOLDER")
+    main(Path(sys.argv[1]))

@@ -1,0 +1,109 @@
+"""Detects changes of a task's file since its program was built and its data were imported."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
+from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskNotBuilt
+from edgetrain.federated.data_and_program import check_belong, import_command
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.importing import model_in_use
+from edgetrain.sdk.programs import current_program, store_build, use_program
+from edgetrain.stores.base import ObjectStore
+from edgetrain.stores.current_task import find_index, find_job_archive, read_index, read_program
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
+from edgetrain.tasks.sources import digest_of, read_sources
+
+
+def bring_up_to_date(
+    federation: Federation, task: Task, name: str, progress: Callable[[str], None], *, for_job: bool = False
+) -> None:
+    """Rebuild the task's program if its file has changed, so that a new run trains the current version.
+
+    `name` is the task's name or file, as the user typed it. Programs of earlier versions have no hash of their file. They are rebuilt for
+    the comparison; without TensorFlow, they stay in use and the user gets a warning. `for_job`: a central training follows, which needs
+    the task's sources. Earlier versions did not upload them.
+
+    Raises:
+        DataNotFound: the task has no imported data.
+        TaskChanged: the imported data have other labels or shapes.
+        ExtraMissing, LayerNotSupported, ProgramInvalid, UsageError: the changed task cannot be built.
+    """
+    from edgetrain.tasks.compiler.building import load_or_build
+
+    index = read_data(federation.data, task, name)
+    task = task_of_data(index, task)
+    current = _program_of(federation, index)
+    check_belong(_with_encoding(index, current), task, name, name)
+    program, sha256 = (None if current is None else current[0]), task_sha256(task)
+    is_current = program is not None and sha256 is not None and program.task_sha256 == sha256
+    if program is not None and is_current and (not for_job or find_job_archive(federation.models, program)):
+        return
+    try:
+        built = load_or_build(task, model_in_use(federation, task), progress=progress)
+    except ExtraMissing as error:
+        if program is None or program.task_sha256 is not None:
+            raise
+        progress(f"The run uses the existing program. It is unknown whether {name} has changed since: {error}.")
+        return
+    fresh, _ = store_build(federation.models, task, built)
+    use_program(federation.models, fresh, in_use=program)
+    if program is None or program.program_id != built.program_id:
+        progress(f"{name} has changed since its program was built: new runs use program {built.program_id}.")
+
+
+def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
+    """Return True if a task's current program was built from an earlier version of this file."""
+    program = current_program(models, task)
+    return program is not None and program.task_sha256 not in (None, digest_of(read_sources(file)))
+
+
+def upload_build(federation: Federation, task: Task, built: BuiltProgram, name: str) -> None:
+    """Make a build the task's current program, which new runs use.
+
+    Raises:
+        TaskChanged: the build does not match the task's current data; nothing is uploaded.
+    """
+    index = find_index(federation.data, task.name)
+    if index is not None:
+        check_belong(index, built.spec, name, name)
+    program, _ = store_build(federation.models, task, built)
+    use_program(federation.models, program)
+
+
+def task_of_data(index: DataIndex | None, task: Task) -> Task:
+    """Return the task as its imported data define it: their labels, if they have their own, and a detector's shapes."""
+    if index is None:
+        return task
+    task = task.with_labels(index.labels) if index.labels else task
+    return task if index.encoding is None else task.with_shapes(index.encoding.x, index.encoding.y)
+
+
+def read_data(data: ObjectStore, task: Task, name: str) -> DataIndex:
+    """Return the index of a task's current data. `name` is the task's name or file, as the user typed it.
+
+    Raises:
+        DataNotFound: the task has no imported data; the message contains the command for the import.
+    """
+    try:
+        return read_index(data, task.name)
+    except DataNotFound as error:
+        raise DataNotFound(
+            f"task {task.name!r} has no imported data: import some first ({import_command(name, {})})"
+        ) from error
+
+
+def _program_of(federation: Federation, index: DataIndex) -> tuple[ProgramPointer, TaskSpec] | None:
+    try:
+        return read_program(federation.models, index)
+    except (TaskNotBuilt, TaskChanged):
+        return None
+
+
+def _with_encoding(index: DataIndex, program: tuple[ProgramPointer, TaskSpec] | None) -> DataIndex:
+    """Add the encoding to the index of an earlier version, from the program that was imported with the data."""
+    if index.encoding is not None or program is None:
+        return index
+    spec = program[1]
+    return index.model_copy(update={"encoding": Encoding(version=1, labels=spec.labels, x=spec.x, y=spec.y)})

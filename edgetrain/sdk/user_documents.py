@@ -1,0 +1,62 @@
+"""JSON documents of the commands for users."""
+
+from pydantic import Field
+
+from edgetrain.sdk.documents import Document
+
+
+class PersonDocument(Document):
+    """A person who signs in to the web app."""
+
+    name: str
+    email: str | None
+    status: str = Field(description="Status in Cognito: CONFIRMED, FORCE_CHANGE_PASSWORD, ...")
+    enabled: bool
+    reviewer: bool = Field(description="True if the person may review feedback (docs/feedback.md).")
+    admin: bool = Field(description="True if the person may start and stop runs in the web app.")
+
+
+class MachineDocument(Document):
+    """A machine user for a script, which gets its tokens with `edgetrain token NAME`."""
+
+    name: str
+    client_id: str
+    scopes: tuple[str, ...] = Field(description="detect, contribute, admin")
+    admitted: bool = Field(
+        description="True if the API accepts its tokens. After a deployment, `edgetrain users sync` may be needed to restore access."
+    )
+
+
+class UsersDocument(Document):
+    """`users list`."""
+
+    people: tuple[PersonDocument, ...]
+    machines: tuple[MachineDocument, ...]
+
+
+class InvitedDocument(Document):
+    """`users invite`."""
+
+    name: str
+    email: str | None
+    password: str | None = Field(
+        description="The generated password, which is not stored; null if the password was given."
+    )
+    web: str = Field(description="URL for signing in.")
+    reviewer: bool
+    admin: bool
+
+
+class SyncedDocument(Document):
+    """`users sync`."""
+
+    admitted: tuple[str, ...] = Field(description="Names of the machine users whose access was restored.")
+
+
+#: Name of the schema's file -> the document.
+USER_DOCUMENTS: dict[str, type[Document]] = {
+    "users": UsersDocument,
+    "machine": MachineDocument,
+    "invited": InvitedDocument,
+    "synced": SyncedDocument,
+}

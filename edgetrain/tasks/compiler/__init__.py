@@ -1,0 +1,1 @@
+"""Turn a task's Keras model into a training program and a frozen model."""

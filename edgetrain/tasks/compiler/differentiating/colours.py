@@ -1,0 +1,42 @@
+"""Convert colours to and from hue, saturation and value (A.
+
+R. Smith: "Color Gamut Transform Pairs" (1978)); LiteRT has no operators for this.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
+
+#: Added to divisors, so that a quotient stays finite if they are 0.
+LEAST: Final = 1e-30
+
+
+def _hsv(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
+    (colours,) = inputs
+    red, green, blue = tf.unstack(colours, axis=-1)
+    value = tf.reduce_max(colours, -1)
+    spread = value - tf.reduce_min(colours, -1)
+    part = 1.0 / (6.0 * tf.maximum(spread, LEAST))
+    hue = tf.where(
+        tf.equal(red, value),
+        part * (green - blue),
+        tf.where(tf.equal(green, value), part * (blue - red) + 2 / 6, part * (red - green) + 4 / 6),
+    )
+    hue = tf.where(spread > 0, hue, 0.0)
+    saturation = tf.where(value > 0, spread / tf.maximum(value, LEAST), 0.0)
+    return [tf.stack([tf.where(hue < 0, hue + 1.0, hue), saturation, value], -1)]
+
+
+def _rgb(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
+    hue, saturation, value = tf.unstack(inputs[0], axis=-1)
+    sixth = 6.0 * hue
+    shares = (tf.abs(sixth - 3.0) - 1.0, 2.0 - tf.abs(sixth - 2.0), 2.0 - tf.abs(sixth - 4.0))
+    return [
+        tf.stack([(1.0 - saturation + saturation * tf.clip_by_value(share, 0.0, 1.0)) * value for share in shares], -1)
+    ]
+
+
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {"RGBToHSV": _hsv, "HSVToRGB": _rgb}

@@ -1,0 +1,141 @@
+"""Compute a Keras model with the gradients that TensorFlow derives."""
+
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+import tensorflow as tf
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.runtime import signatures
+from edgetrain.tasks.compiler.differentiating import (
+    colours,
+    counting,
+    elementwise,
+    pooling,
+    products,
+    resizing,
+    slices,
+    sums,
+    warping,
+)
+from edgetrain.tasks.compiler.differentiating.copying import Replacement, Tensor
+from edgetrain.tasks.compiler.differentiating.learning import loss_and_derivative
+from edgetrain.tasks.compiler.differentiating.noise import Noise, numbers_for
+from edgetrain.tasks.compiler.differentiating.refusals import check_operators
+from edgetrain.tasks.compiler.differentiating.settings import check_layers, for_programs
+from edgetrain.tasks.compiler.differentiating.tracing import Traced
+from edgetrain.tasks.compiler.losses import keras_loss_of
+from edgetrain.tasks.compiler.variables import program_variables
+
+Array = npt.NDArray[np.float32]
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {
+    **elementwise.REPLACEMENTS,
+    **products.REPLACEMENTS,
+    **pooling.REPLACEMENTS,
+    **slices.REPLACEMENTS,
+    **resizing.REPLACEMENTS,
+    **sums.REPLACEMENTS,
+    **warping.REPLACEMENTS,
+    **colours.REPLACEMENTS,
+    **counting.REPLACEMENTS,
+}
+
+
+class Differentiated:
+    """A model as the program of `spec` computes it."""
+
+    def __init__(self, model: Any, spec: TaskSpec) -> None:
+        check_layers(model)
+        self._model, self._spec = model, spec
+        places = {id(variable): place for place, variable in enumerate(program_variables(model).values())}
+        self._trained = [places[id(variable)] for variable in model.trainable_variables]
+        #: For the other variables their values, or the positions of those that are statistics.
+        self._others = [places.get(id(variable), variable.numpy()) for variable in model.non_trainable_variables]
+        self._inferences: dict[int, Traced] = {}
+
+    @property
+    def noise(self) -> int:
+        """Return how many random numbers a step needs."""
+
+        def answer(x: Tensor, *weights: Tensor) -> list[Tensor]:
+            with for_programs(self._model):
+                return [self._call(x, weights, training=True)[0]]
+
+        arguments = signatures.infer_inputs(self._spec, self._spec.program_batch)
+        return numbers_for(Traced.of(answer, arguments).operations)
+
+    def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
+        """Return the model's output for x [batch, ...], the same as Keras's."""
+        (answer,) = self._inference(x.shape[0]).repeated([x, *weights], REPLACEMENTS)
+        return answer
+
+    def loss_and_gradients(
+        self,
+        x: Tensor,
+        y: Tensor,
+        mask: Tensor,
+        learning_rate: Tensor,
+        weights: Sequence[Tensor],
+        noise: Tensor | None = None,
+    ) -> tuple[Tensor, list[Tensor]]:
+        """Return the masked mean of the loss, and learning_rate * its gradient for each weight; for a statistic its decrease."""
+        arguments = [x, y, mask, learning_rate, *weights]
+        loss, *gradients = self._step.repeated(arguments, {**REPLACEMENTS, **_random(noise)})
+        return loss, gradients
+
+    def reference(self, arguments: Sequence[Any], noise: Array) -> list[Array]:
+        """Return the result of `loss_and_gradients` as computed by TensorFlow's own operators, except for the random numbers."""
+        step = tf.function(lambda drawn, *tensors: self._step.repeated(tensors, _random(drawn)), autograph=False)
+        return [result.numpy() for result in step(*map(tf.constant, (noise, *arguments)))]
+
+    def _inference(self, batch: int) -> Traced:
+        def answer(x: Tensor, *weights: Tensor) -> list[Tensor]:
+            with for_programs(self._model):
+                return [self._call(x, weights, training=False)[0]]
+
+        if batch not in self._inferences:
+            self._inferences[batch] = Traced.of(answer, signatures.infer_inputs(self._spec, batch))
+        return self._inferences[batch]
+
+    @cached_property
+    def _step(self) -> Traced:
+        def step(x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, *weights: Tensor) -> list[Tensor]:
+            with for_programs(self._model, mask):
+                answer, after, penalties = self._call(_filled(x, mask), weights, training=True)
+            loss_given = keras_loss_of(self._model, self._spec)
+            rows, loss, d = loss_and_derivative(self._spec.loss, loss_given, answer, y, mask, learning_rate)
+            trained = [weights[place] for place in self._trained]
+            ends, upstream = [rows, *penalties], [d, *([learning_rate] * len(penalties))]
+            derived = tf.gradients(ends, trained, grad_ys=upstream, unconnected_gradients="zero")
+            falls = dict(zip(self._trained, map(tf.convert_to_tensor, derived), strict=True))
+            falls |= {place: weights[place] - new for place, new in after.items()}
+            return [loss, *(falls[place] for place in range(len(weights)))]
+
+        arguments = signatures.step_inputs(self._spec.model_copy(update={"noise": 0}))
+        traced = Traced.of(step, arguments)
+        check_operators(self._model, traced.operations)
+        return traced
+
+    def _call(
+        self, x: Tensor, weights: Sequence[Tensor], *, training: bool
+    ) -> tuple[Tensor, dict[int, Tensor], list[Tensor]]:
+        """Return the model's output, its statistics afterwards by their positions, and the regularizers' contributions to the loss."""
+        trained = [weights[place] for place in self._trained]
+        others = [weights[other] if isinstance(other, int) else tf.constant(other) for other in self._others]
+        answer, after, penalties = self._model.stateless_call(trained, others, x, training=training, return_losses=True)
+        places = zip(self._others, after, strict=True)
+        statistics = {place: tf.reshape(new, weights[place].shape) for place, new in places if isinstance(place, int)}
+        return answer, statistics, penalties
+
+
+def _random(noise: Tensor | None) -> Mapping[str, Replacement]:
+    return {} if noise is None else Noise(noise).replacements
+
+
+def _filled(x: Tensor, mask: Tensor) -> Tensor:
+    """Replace padding by the first example: for zeros some layers return NaN."""
+    examples = tf.reshape(mask > 0, [-1] + [1] * (len(x.shape) - 1))
+    return tf.where(examples, x, x[:1])

@@ -1,0 +1,67 @@
+"""Random numbers for layers such as Dropout: the host draws them, and passes them to the program in one argument.
+
+A host can draw the same numbers again, so a client's training is repeatable, and LiteRT does not support TensorFlow's own generators. The
+numbers are uniform in [0, 1). Normal ones are computed from them: G. E. P. Box, M. E. Muller: "A Note on the Generation of Random Normal
+Deviates" (1958).
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from math import pi
+from typing import Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
+
+UNIFORM: Final = ("StatelessRandomUniformV2", "StatelessRandomUniform", "RandomUniform")
+NORMAL: Final = ("StatelessRandomNormalV2", "StatelessRandomNormal", "RandomStandardNormal")
+WHOLE: Final = ("StatelessRandomUniformIntV2", "StatelessRandomUniformInt", "RandomUniformInt")
+#: Less than the smallest positive number that hosts draw; it keeps logarithms finite.
+LEAST: Final = 2.0**-25
+
+
+def numbers_for(operations: Iterable[Operation]) -> int:
+    """Return how many uniform numbers the operators need."""
+    return sum(_count(operation) for operation in operations if operation.type in (*UNIFORM, *NORMAL, *WHOLE))
+
+
+class Noise:
+    """Distributes the numbers in `drawn` to the operators in order."""
+
+    def __init__(self, drawn: Tensor) -> None:
+        self._drawn, self._given = drawn, 0
+
+    @property
+    def replacements(self) -> Mapping[str, Replacement]:
+        """Return the replacements of TensorFlow's random operators."""
+        return {
+            **dict.fromkeys(UNIFORM, self._uniform),
+            **dict.fromkeys(NORMAL, self._normal),
+            **dict.fromkeys(WHOLE, self._whole),
+        }
+
+    def _uniform(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG002
+        return [tf.reshape(self._next(_count(operation)), operation.outputs[0].shape)]
+
+    def _normal(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG002
+        shape = operation.outputs[0].shape
+        first, second = tf.split(self._next(_count(operation)), 2)
+        size = tf.sqrt(-2.0 * tf.math.log(tf.maximum(first, LEAST)))
+        both = tf.concat([size * tf.cos(2 * pi * second), size * tf.sin(2 * pi * second)], 0)
+        return [tf.reshape(both[: shape.num_elements()], shape)]
+
+    def _whole(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        """Return whole numbers between the second last input (included) and the last one (excluded)."""
+        low, end = inputs[-2:]
+        (drawn,) = self._uniform(operation, inputs)
+        return [low + tf.cast(drawn * tf.cast(end - low, tf.float32), low.dtype)]
+
+    def _next(self, count: int) -> Tensor:
+        self._given += count
+        return tf.slice(self._drawn, [self._given - count], [count])
+
+
+def _count(operation: Operation) -> int:
+    """Return how many uniform numbers an operator needs: normal ones are computed in pairs."""
+    size: int = operation.outputs[0].shape.num_elements()
+    return size + size % 2 if operation.type in NORMAL else size

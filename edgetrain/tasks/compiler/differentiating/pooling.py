@@ -1,0 +1,63 @@
+"""Pooling operators that LiteRT lacks, and the gradients of all pooling operators."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
+from edgetrain.tasks.compiler.differentiating.windows import Windows
+from edgetrain.tasks.compiler.lowering.ops import SCALE
+
+#: The lowest finite number.
+LEAST: Final = float(np.finfo(np.float32).min)
+
+
+def _largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    (x,) = inputs
+    first, *others = _windows(operation, x.shape).seen(x, LEAST)
+    for other in others:
+        first = tf.maximum(first, other)
+    return [first]
+
+
+def _gradient_of_largest(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Assign a window's gradient to the first of its largest numbers, as TensorFlow does."""
+    x, largest, d = inputs
+    windows = _windows(operation, x.shape)
+    parts, left = list[Tensor](), d
+    for seen in windows.seen(x, LEAST):
+        part = left * tf.nn.relu(1.0 - (largest - seen) * SCALE)  # 1 where they are equal, else 0
+        left = left - part
+        parts.append(part)
+    return [windows.returned(parts)]
+
+
+def _mean(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    (x,) = inputs
+    windows = _windows(operation, x.shape)
+    return [tf.add_n(windows.seen(x)) / _places(windows)]
+
+
+def _gradient_of_mean(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    _, d = inputs
+    windows = _windows(operation, operation.outputs[0].shape)
+    return [windows.returned([d / _places(windows)] * len(windows.offsets))]
+
+
+def _places(windows: Windows) -> Tensor:
+    """Return how many elements of the window are inside the tensor at each position."""
+    return tf.add_n(windows.seen(tf.ones([1, *windows.source, 1])))
+
+
+def _windows(operation: Operation, shape: Sequence[int]) -> Windows:
+    return Windows.of(operation, shape[1:-1], operation.get_attr("ksize")[1:-1])
+
+
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {
+    "MaxPool3D": _largest,
+    "AvgPool3D": _mean,
+    **dict.fromkeys(("MaxPoolGrad", "MaxPool3DGrad"), _gradient_of_largest),
+    **dict.fromkeys(("AvgPoolGrad", "AvgPool3DGrad"), _gradient_of_mean),
+}

@@ -1,0 +1,128 @@
+"""Matrix products and convolutions with computed weights, and their gradients.
+
+LiteRT's fast kernels do not support convolutions and fully connected layers with computed weights, but are fast at BATCH_MATMUL. So a
+convolution becomes one product with the elements of its window. Layers with constant weights, such as frozen ones, keep Keras's operators.
+"""
+
+from collections.abc import Mapping, Sequence
+from math import prod
+from typing import Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
+from edgetrain.tasks.compiler.differentiating.windows import Windows
+from edgetrain.tasks.compiler.lowering.ops import concat
+
+
+def product(a: Tensor, b: Tensor, *, transpose_a: bool = False, transpose_b: bool = False) -> Tensor:
+    """Return the product of two matrices; in rank 3, so that the converter emits BATCH_MATMUL."""
+    left, right = (tf.reshape(matrix, [1, *matrix.shape]) for matrix in (a, b))
+    joined = tf.raw_ops.BatchMatMulV2(x=left, y=right, adj_x=transpose_a, adj_y=transpose_b)
+    return tf.reshape(joined, joined.shape[1:])
+
+
+def is_constant(tensor: Tensor) -> bool:
+    """Return whether a tensor's value is known when the graph is built."""
+    return tf.get_static_value(tensor) is not None
+
+
+def _matmul(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    a, b = inputs
+    if is_constant(b):
+        return again(operation, inputs)
+    own = {name: operation.get_attr(name) for name in ("transpose_a", "transpose_b")}
+    return [product(a, b, **own)]
+
+
+def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    x, filters = inputs
+    if is_constant(filters):
+        return again(operation, inputs)
+    windows = Windows.of(operation, x.shape[1:-1], filters.shape[:-2])
+    answers = [
+        product(_rows(concat(windows.seen(part))), _rows(own)) for part, own in _groups(x, filters, filters.shape[-2])
+    ]
+    return [tf.reshape(concat(answers), [x.shape[0], *windows.stops, filters.shape[-1]])]
+
+
+def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    x, _, d = inputs
+    shape = operation.outputs[0].shape
+    windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
+    gradients = [
+        product(_rows(concat(windows.seen(part))), _rows(own), transpose_a=True)
+        for part, own in _groups(x, d, shape[-2])
+    ]
+    return [tf.reshape(concat(gradients), shape)]
+
+
+def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    _, filters, d = inputs
+    *size, channels, _ = filters.shape
+    shape = operation.outputs[0].shape
+    windows = Windows.of(operation, shape[1:-1], size)
+    groups = shape[-1] // channels
+    gradients = list[Tensor]()
+    for own, weights in zip(tf.split(d, groups, -1), tf.split(filters, groups, -1), strict=True):
+        seen = tf.reshape(product(_rows(own), _rows(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels])
+        gradients.append(windows.returned(tf.split(seen, prod(size), -1)))
+    return [concat(gradients)]
+
+
+def _depthwise(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Convolve each channel separately: a sum of the window's elements, each times a weight."""
+    x, filters = inputs
+    if is_constant(filters):
+        return again(operation, inputs)
+    windows = Windows.of(operation, x.shape[1:-1], filters.shape[:-2])
+    seen = windows.seen(_spread(x, filters.shape[-1]))
+    numbers = tf.unstack(tf.reshape(filters, [len(seen), -1]))
+    return [sum(part * factor for part, factor in zip(seen[1:], numbers[1:], strict=True)) + seen[0] * numbers[0]]
+
+
+def _gradient_of_depthwise_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    x, _, d = inputs
+    shape = operation.outputs[0].shape
+    windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
+    seen = windows.seen(_spread(x, shape[-1]))
+    return [tf.reshape(tf.stack([tf.reduce_sum(_rows(part * d), 0) for part in seen]), shape)]
+
+
+def _gradient_of_depthwise_input(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    _, filters, d = inputs
+    shape = operation.outputs[0].shape
+    windows = Windows.of(operation, shape[1:-1], filters.shape[:-2])
+    numbers = tf.unstack(tf.reshape(filters, [len(windows.offsets), -1]))
+    gradient = windows.returned([d * factor for factor in numbers])
+    if filters.shape[-1] == 1:
+        return [gradient]
+    return [tf.reduce_sum(tf.reshape(gradient, [*shape, filters.shape[-1]]), -1)]
+
+
+def _rows(x: Tensor) -> Tensor:
+    return tf.reshape(x, [-1, x.shape[-1]])
+
+
+def _groups(x: Tensor, other: Tensor, channels: int) -> list[tuple[Tensor, Tensor]]:
+    """Return groups of `channels` channels of `x`, with the corresponding part of `other`."""
+    groups = x.shape[-1] // channels
+    if groups == 1:
+        return [(x, other)]
+    return list(zip(tf.split(x, groups, -1), tf.split(other, groups, -1), strict=True))
+
+
+def _spread(x: Tensor, times: int) -> Tensor:
+    """Repeat each channel."""
+    return x if times == 1 else tf.repeat(x, times, -1)
+
+
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {
+    "MatMul": _matmul,
+    **dict.fromkeys(("Conv2D", "Conv3D"), _convolution),
+    **dict.fromkeys(("Conv2DBackpropFilter", "Conv3DBackpropFilterV2"), _gradient_of_filters),
+    **dict.fromkeys(("Conv2DBackpropInput", "Conv3DBackpropInputV2"), _gradient_of_input),
+    "DepthwiseConv2dNative": _depthwise,
+    "DepthwiseConv2dNativeBackpropFilter": _gradient_of_depthwise_filters,
+    "DepthwiseConv2dNativeBackpropInput": _gradient_of_depthwise_input,
+}

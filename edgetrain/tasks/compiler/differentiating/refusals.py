@@ -1,0 +1,70 @@
+"""Report layers that TensorFlow can differentiate but a program cannot compute."""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from edgetrain.errors import LayerNotSupported
+from edgetrain.tasks.compiler.differentiating.copying import Operation
+from edgetrain.tasks.compiler.lowering import title_of
+
+#: Prefix of the name scope for a layer's operators, followed by the layer's position in the model.
+SCOPE: Final = "layer-"
+#: The converter's message about an operator that LiteRT lacks, with its location.
+LACKING: Final = re.compile(r"""\"([^"]*)"\]?\): (?:error: )?'tf\.(\w+)' op is neither""")
+SHAPES: Final = "LiteRT does not support it: use other layers, such as RandomRotation, RandomZoom and RandomShear"
+COLOURS: Final = (
+    "LiteRT does not support it: use other layers, such as RandomContrast, AutoContrast and RandomColorJitter"
+)
+WORDS: Final = "LiteRT supports neither lookup tables nor hashes: convert the data before the import, and start the model with numbers"
+LABELS: Final = "it also mixes labels, which are not an input of the model: mix the examples before the import"
+WEIGHTS: Final = (
+    "it divides weights that are trained: expected a kernel_regularizer, or a layer that normalizes activations"
+)
+#: Keras layers that no program supports, with an alternative.
+REFUSED: Final[Mapping[str, str]] = {
+    **dict.fromkeys(("HashedCrossing", "Hashing", "IntegerLookup", "StringLookup", "TextVectorization"), WORDS),
+    **dict.fromkeys(("CutMix", "MixUp"), LABELS),
+    **dict.fromkeys(("AugMix", "Equalization", "RandAugment", "RandomPosterization"), COLOURS),
+    **dict.fromkeys(("RandomElasticTransform", "RandomPerspective"), SHAPES),
+    "SpectralNormalization": WEIGHTS,
+}
+
+
+def unusable(layer: Any, why: str) -> LayerNotSupported:
+    """Return the error for a layer that cannot be trained, with the reason."""
+    return LayerNotSupported(f"{title_of(layer)} cannot be trained: {why}")
+
+
+def lacking(model: Any, message: str) -> LayerNotSupported:
+    """Return the error for the layer whose operators the converter refused with `message`."""
+    lacking_operators = [(name, kind) for name, kind in LACKING.findall(message) if SCOPE in name] or LACKING.findall(
+        message
+    )
+    if lacking_operators:
+        name, kind = min(lacking_operators)
+        return _of_scope(model, name, f"LiteRT does not support TensorFlow's {kind}")
+    return LayerNotSupported(f"model {model.name!r} cannot be converted for LiteRT: {message.strip().splitlines()[0]}")
+
+
+def of_operation(model: Any, operation: Operation, why: str) -> LayerNotSupported:
+    """Return the error for the layer that an operator, or its gradient, belongs to."""
+    return _of_scope(model, operation.name, why)
+
+
+def _of_scope(model: Any, scope: str, why: str) -> LayerNotSupported:
+    match = re.search(rf"\b{SCOPE}(\d+)", scope)
+    if match is None:
+        return LayerNotSupported(f"model {model.name!r} cannot be trained: {why}")
+    return unusable(model.layers[int(match[1])], why)
+
+
+def check_operators(model: Any, operations: Iterable[Operation]) -> None:
+    """Check that no operator calls a function, as branches and loops over tensors do: a program cannot compute its gradient.
+
+    Raises:
+        LayerNotSupported: one does; the message names its layer.
+    """
+    for operation in operations:
+        if any(value.HasField("func") for value in operation.node_def.attr.values()):
+            raise of_operation(model, operation, f"it branches or loops over tensors ({operation.type})")

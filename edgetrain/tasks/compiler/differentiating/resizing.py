@@ -1,0 +1,34 @@
+"""Gradients of resized images. Resizing an axis is a product with a matrix, and its gradient one with the transpose."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
+
+
+def _gradient(resize: Callable[..., Tensor]) -> Replacement:
+    def gradient(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        d, (_, height, width, _) = inputs[0], operation.outputs[0].shape
+        own = {name: operation.get_attr(name) for name in ("align_corners", "half_pixel_centers")}
+        rows, columns = (
+            _matrix(resize, before, after, own) for before, after in ((height, d.shape[1]), (width, d.shape[2]))
+        )
+        return [tf.einsum("bhwc,hi,wj->bijc", d, rows, columns)]
+
+    return gradient
+
+
+def _matrix(resize: Callable[..., Tensor], before: int, after: int, settings: Mapping[str, Any]) -> Any:
+    """Return the matrix [after, before] that resizes an axis."""
+    with tf.init_scope():
+        places = tf.reshape(tf.eye(before), [1, before, 1, before])
+        return resize(images=places, size=[after, 1], **settings).numpy().reshape(after, before)
+
+
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {
+    "ResizeBilinearGrad": _gradient(tf.raw_ops.ResizeBilinear),
+    "ResizeNearestNeighborGrad": _gradient(tf.raw_ops.ResizeNearestNeighbor),
+    "ResizeBicubicGrad": _gradient(tf.raw_ops.ResizeBicubic),
+}

@@ -1,0 +1,106 @@
+"""Change settings of Keras layers while a program is traced."""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any, Final
+
+import tensorflow as tf
+from keras import layers, regularizers
+
+from edgetrain.tasks.compiler.differentiating.copying import Tensor
+from edgetrain.tasks.compiler.differentiating.recurrent import is_usual, written_out
+from edgetrain.tasks.compiler.differentiating.refusals import REFUSED, SCOPE, unusable
+
+#: Regularizers that sum over all numbers, so that padding can be excluded.
+SUMS: Final = (regularizers.L1, regularizers.L2, regularizers.L1L2)
+
+
+@contextmanager
+def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
+    """Unroll recurrent layers, and exclude padding from batch statistics.
+
+    LiteRT has no loop that can be differentiated. `examples` [batch] is 1 for an example and 0 for padding.
+    """
+    with ExitStack() as stack:
+        for layer in layers_within(model):
+            if isinstance(layer, layers.RNN):
+                stack.enter_context(_set(layer, "unroll", True))
+            if is_usual(layer):
+                stack.enter_context(_set(layer, "call", written_out(layer, layer.call)))
+            if isinstance(layer, layers.BatchNormalization) and examples is not None:
+                stack.enter_context(_set(layer, "call", _masked(layer.call, examples)))
+            if getattr(layer, "activity_regularizer", None) is not None and examples is not None:
+                penalty = _of_examples(layer.activity_regularizer, examples)
+                stack.enter_context(_set(layer, "activity_regularizer", penalty))
+        for place, layer in enumerate(model.layers):
+            stack.enter_context(_set(layer, "call", _scoped(layer.call, f"{SCOPE}{place}")))
+        yield
+
+
+def check_layers(model: Any) -> None:
+    """Check that no layer needs work outside a step's gradient, or another number format.
+
+    Raises:
+        LayerNotSupported: one does; the message names it.
+    """
+    for layer in layers_within(model):
+        kind = type(layer)
+        if kind.__module__.startswith("keras.") and kind.__name__ in REFUSED:
+            raise unusable(layer, REFUSED[kind.__name__])
+        penalty = getattr(layer, "activity_regularizer", None)
+        if penalty is not None and type(penalty) not in SUMS:
+            raise unusable(layer, f"activity_regularizer {type(penalty).__name__}: expected L1, L2 or L1L2")
+        if layer.dtype_policy.name != "float32":
+            raise unusable(layer, f"dtype {layer.dtype_policy.name}: expected float32")
+
+
+def layers_within(model: Any) -> list[Any]:
+    """Return the model and all layers in it, including those inside other layers and models."""
+    members: list[Any] = list(model._flatten_layers())
+    return members
+
+
+def _scoped(call: Callable[..., Any], scope: str) -> Callable[..., Any]:
+    """Name the scope of a layer's operators after the layer, because TensorFlow numbers scopes in its own way."""
+
+    def scoped(*args: Any, **kwargs: Any) -> Any:
+        with tf.name_scope(scope):
+            return call(*args, **kwargs)
+
+    return scoped
+
+
+def _masked(call: Callable[..., Tensor], examples: Tensor) -> Callable[..., Tensor]:
+    """Pass a layer a mask of examples, combined with the model's own mask of steps."""
+
+    def masked(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
+        batch, *others = inputs.shape[:-1]
+        own = tf.reshape(tf.cast(examples, tf.bool), [batch] + [1] * len(others))
+        own = tf.broadcast_to(own, [batch, *others])
+        return call(inputs, training=training, mask=own if mask is None else tf.logical_and(own, mask))
+
+    return masked
+
+
+def _of_examples(penalty: Callable[[Tensor], Tensor], examples: Tensor) -> Callable[[Tensor], Tensor]:
+    """Exclude padding from a sum that Keras divides by the batch's size."""
+
+    def masked(activity: Tensor) -> Tensor:
+        own = tf.repeat(examples, activity.shape[0] // examples.shape[0])  # steps may have become examples
+        shaped = tf.reshape(own, [-1] + [1] * (len(activity.shape) - 1))
+        return penalty(activity * shaped) * examples.shape[0] / tf.maximum(tf.reduce_sum(examples), 1.0)
+
+    return masked
+
+
+@contextmanager
+def _set(layer: Any, name: str, value: Any) -> Iterator[None]:
+    before = vars(layer).get(name, _set)
+    setattr(layer, name, value)
+    try:
+        yield
+    finally:
+        if before is _set:
+            delattr(layer, name)
+        else:
+            setattr(layer, name, before)

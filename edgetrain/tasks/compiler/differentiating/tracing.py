@@ -1,0 +1,55 @@
+"""Trace Python functions with TensorFlow: operators with their inputs and outputs."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, Self
+
+import tensorflow as tf
+
+from edgetrain.contracts import TensorSpec
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, copied, operations_for
+
+
+@dataclass(frozen=True, eq=False)
+class Traced:
+    """A function's operators; `constants` are the values that it used from outside."""
+
+    arguments: Sequence[Tensor]
+    outputs: Sequence[Tensor]
+    constants: Mapping[str, Any]
+
+    @classmethod
+    def of(cls, function: Callable[..., Sequence[Tensor]], arguments: Sequence[TensorSpec]) -> Self:
+        """Trace a function of tensors."""
+        wanted = [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in arguments]
+        with _functions_inside():
+            concrete = tf.function(function, input_signature=wanted, autograph=False).get_concrete_function()
+        placeholders = concrete.inputs[len(wanted) :]
+        constants = {
+            placeholder.op.name: outside
+            for placeholder, outside in zip(placeholders, concrete.captured_inputs, strict=True)
+        }
+        return cls(concrete.inputs[: len(wanted)], concrete.outputs, constants)
+
+    @property
+    def operations(self) -> list[Operation]:
+        """Return the operators that the outputs need, in order."""
+        return operations_for(self.outputs)
+
+    def repeated(self, arguments: Sequence[Tensor], replacements: Mapping[str, Replacement]) -> list[Tensor]:
+        """Compute the outputs from other arguments in the current graph, with some operators replaced."""
+        tensors = {own.op.name: argument for own, argument in zip(self.arguments, arguments, strict=True)}
+        tensors |= {name: tf.constant(value.numpy()) for name, value in self.constants.items()}
+        return copied(self.outputs, tensors, replacements)
+
+
+@contextmanager
+def _functions_inside() -> Iterator[None]:
+    """Inline the functions that are called while tracing, instead of creating operators that call them."""
+    before = tf.config.functions_run_eagerly()
+    tf.config.run_functions_eagerly(True)
+    try:
+        yield
+    finally:
+        tf.config.run_functions_eagerly(before)

@@ -1,0 +1,79 @@
+"""Rotate, move or stretch pictures by a projective transform; LiteRT has no operator for this."""
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
+
+
+def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+    """Read each pixel from the position that the transform gives; between pixels, interpolate the four neighbours."""
+    pictures, transforms, _, outside = inputs
+    batch, height, width, channels = pictures.shape
+    _, rows, columns, _ = operation.outputs[0].shape
+    a, b, c, d, e, f, g, h = (tf.reshape(column, [-1, 1, 1]) for column in tf.unstack(transforms, axis=1))
+    x = tf.reshape(tf.range(float(columns)), [1, 1, columns])
+    y = tf.reshape(tf.range(float(rows)), [1, rows, 1])
+    depth = g * x + h * y + 1.0
+    inside = INSIDE[operation.get_attr("fill_mode").decode()]
+    # Along an axis that a transform does not change, the coordinates still have length 1.
+    every = tf.zeros([batch, rows, columns])
+    at_x = inside((a * x + b * y + c) / depth + every, width)
+    at_y = inside((d * x + e * y + f) / depth + every, height)
+    pixels = tf.reshape(pictures, [batch * height * width, channels])
+    first = tf.reshape(tf.range(batch) * (height * width), [batch, 1, 1])
+
+    def read(row: Tensor, column: Tensor) -> Tensor:
+        near_row, near_column = tf.clip_by_value(row, 0.0, height - 1.0), tf.clip_by_value(column, 0.0, width - 1.0)
+        values = tf.gather(pixels, first + tf.cast(near_row * width + near_column, tf.int32))
+        hit = tf.logical_and(tf.equal(near_row, row), tf.equal(near_column, column))
+        return tf.where(hit[..., tf.newaxis], values, outside)
+
+    if operation.get_attr("interpolation") == b"NEAREST":
+        return [read(_rounded(at_y), _rounded(at_x))]
+    top, left = tf.floor(at_y), tf.floor(at_x)
+    down, right = (at_y - top)[..., tf.newaxis], (at_x - left)[..., tf.newaxis]
+    upper = (1.0 - right) * read(top, left) + right * read(top, left + 1.0)
+    lower = (1.0 - right) * read(top + 1.0, left) + right * read(top + 1.0, left + 1.0)
+    return [(1.0 - down) * upper + down * lower]
+
+
+def _rounded(place: Tensor) -> Tensor:
+    """Round to the nearest whole number, halves away from 0."""
+    return tf.sign(place) * tf.floor(tf.abs(place) + 0.5)
+
+
+def _reflected(place: Tensor, extent: int) -> Tensor:
+    """Reflect positions outside the picture: dcba|abcd|dcba."""
+    period = 2.0 * extent
+    within = place - period * tf.floor(place / period)
+    return _nearest(tf.where(within >= extent, period - within - 1.0, within), extent)
+
+
+def _wrapped(place: Tensor, extent: int) -> Tensor:
+    """Wrap positions outside the picture: abcd|abcd|abcd."""
+    last = max(extent - 1.0, 1.0)
+    below = place + extent * (tf.floor(-place / last) + 1.0)
+    above = place - extent * tf.floor(place / last)
+    return _nearest(tf.where(place < 0, below, tf.where(place > extent - 1.0, above, place)), extent)
+
+
+def _nearest(place: Tensor, extent: int) -> Tensor:
+    """Move positions outside the picture to its edge: aaaa|abcd|dddd."""
+    return tf.clip_by_value(place, 0.0, extent - 1.0)
+
+
+def _as_it_is(place: Tensor, extent: int) -> Tensor:  # noqa: ARG001 (places have one signature)
+    return place
+
+
+#: TensorFlow's fill modes -> the position that is read instead of one outside the picture.
+INSIDE: Final[Mapping[str, Callable[[Tensor, int], Tensor]]] = {
+    "CONSTANT": _as_it_is,
+    "NEAREST": _nearest,
+    "REFLECT": _reflected,
+    "WRAP": _wrapped,
+}
+REPLACEMENTS: Final[Mapping[str, Replacement]] = {"ImageProjectiveTransformV3": _projected}

@@ -1,0 +1,124 @@
+"""A sliding window over the inner axes of a tensor [batch, ..., channels], from which convolutions and pooling are built.
+
+It uses only slices, pads, sums and reshapes, which LiteRT runs fast for any tensor.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import product
+from math import prod
+from typing import Self
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Tensor
+from edgetrain.tasks.compiler.lowering.ops import window
+
+Extents = tuple[int, ...]
+
+
+@dataclass(frozen=True)
+class Windows:
+    """The positions of a window with `size` elements on a tensor whose inner axes are `source`.
+
+    `before` is the padding at the beginning of each axis.
+    """
+
+    source: Extents
+    size: Extents
+    strides: Extents
+    dilations: Extents
+    before: Extents
+    stops: Extents
+
+    @classmethod
+    def of(cls, operation: Operation, source: Sequence[int], size: Sequence[int]) -> Self:
+        """Read an operator's strides, dilations and padding."""
+        strides = tuple(operation.get_attr("strides")[1:-1])
+        known = operation.node_def.attr
+        dilations = tuple(known["dilations"].list.i[1:-1]) if "dilations" in known else (1,) * len(strides)
+        padding = operation.get_attr("padding").decode()
+        spans = [(length - 1) * apart + 1 for length, apart in zip(size, dilations, strict=True)]
+        if padding == "SAME":
+            stops = [-(-extent // stride) for extent, stride in zip(source, strides, strict=True)]
+            before = [
+                max((stop - 1) * stride + span - extent, 0) // 2
+                for stop, stride, span, extent in zip(stops, strides, spans, source, strict=True)
+            ]
+        else:
+            pads = operation.get_attr("explicit_paddings")[2:-2] if padding == "EXPLICIT" else [0] * 2 * len(spans)
+            before = pads[::2]
+            stops = [
+                (extent + low + high - span) // stride + 1
+                for extent, low, high, span, stride in zip(source, before, pads[1::2], spans, strides, strict=True)
+            ]
+        return cls(tuple(source), tuple(size), strides, dilations, tuple(before), tuple(stops))
+
+    @cached_property
+    def offsets(self) -> list[Extents]:
+        """Return the offsets of the window's elements from the first position of the tensor, in order."""
+        axes = zip(self.size, self.dilations, self.before, strict=True)
+        return list(product(*(range(-low, size * apart - low, apart) for size, apart, low in axes)))
+
+    @property
+    def is_pointwise(self) -> bool:
+        """Return whether the window has one element at each position of the tensor."""
+        return self.stops == self.source and prod(self.size) == 1
+
+    def seen(self, x: Tensor, outside: float = 0.0) -> list[Tensor]:
+        """Return the input of each window element at all positions: [batch, *stops, channels]. Outside the tensor it is `outside`."""
+        if self.is_pointwise:
+            return [x]
+        lows = [-min(offset[axis] for offset in self.offsets) for axis in range(len(self.source))]
+        ends = [
+            max(offset[axis] for offset in self.offsets) + (self.stops[axis] - 1) * self.strides[axis] + 1
+            for axis in range(len(self.source))
+        ]
+        lows = [max(low, 0) for low in lows]
+        highs = [max(end - extent, 0) for end, extent in zip(ends, self.source, strict=True)]
+        if any(lows) or any(highs):
+            x = tf.pad(x, [[0, 0], *zip(lows, highs, strict=True), [0, 0]], constant_values=outside)
+        return [self._at(x, [place + low for place, low in zip(offset, lows, strict=True)]) for offset in self.offsets]
+
+    def returned(self, parts: Sequence[Tensor]) -> Tensor:
+        """Add each element's part to the position that it was read from: the transpose of `seen`, [batch, *source, channels]."""
+        if self.is_pointwise:
+            return parts[0]
+        return self._woven(list(zip(self.offsets, parts, strict=True)), 0)
+
+    def _at(self, x: Tensor, begin: Sequence[int]) -> Tensor:
+        ends = [
+            low + (stops - 1) * stride + 1 for low, stops, stride in zip(begin, self.stops, self.strides, strict=True)
+        ]
+        if set(self.strides) == {1}:
+            return tf.slice(x, [0, *begin, 0], [x.shape[0], *self.stops, x.shape[-1]])
+        return tf.strided_slice(x, [0, *begin, 0], [x.shape[0], *ends, x.shape[-1]], [1, *self.strides, 1])
+
+    def _woven(self, parts: list[tuple[Extents, Tensor]], axis: int) -> Tensor:
+        """Join the parts along `axis` and the following ones. Positions that a stride skips are between those of other elements."""
+        if axis == len(self.source):
+            total = parts[0][1]
+            for _, part in parts[1:]:
+                total = total + part
+            return total
+        stride, extent = self.strides[axis], self.source[axis]
+        length = -(-extent // stride)
+        phases = list[Tensor]()
+        for phase in range(stride):
+            own = [(offset, part) for offset, part in parts if offset[axis] % stride == phase]
+            groups = {offset[axis]: [entry for entry in own if entry[0][axis] == offset[axis]] for offset, _ in own}
+            moved = [
+                window(self._woven(group, axis + 1), axis + 1, -(place // stride), length)
+                for place, group in groups.items()
+            ]
+            phases.append(tf.add_n(moved) if moved else None)
+        some = next(phase for phase in phases if phase is not None)
+        if stride == 1:
+            return some
+        shape = [*some.shape[: axis + 2], 1, *some.shape[axis + 2 :]]
+        woven = [tf.reshape(tf.zeros_like(some) if phase is None else phase, shape) for phase in phases]
+        joined = tf.reshape(
+            tf.concat(woven, axis + 2), [*some.shape[: axis + 1], length * stride, *some.shape[axis + 2 :]]
+        )
+        return window(joined, axis + 1, 0, extent)

@@ -1,0 +1,143 @@
+"""Freeze a model with its weights, for inference only: TensorFlow's frozen graph, and the same as a LiteRT file.
+
+Importing this module imports TensorFlow.
+"""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+from typing import Any, Final
+
+import numpy as np
+import tensorflow as tf
+from keras import layers
+from tensorflow.python.framework.convert_to_constants import convert_variables_to_constants_v2
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.detection.centres import BOX_NUMBERS, BOXES, LOGITS, NO_CENTRE
+from edgetrain.tasks.compiler.converting import frozen_program_of, stored_frozen_program_of
+from edgetrain.tasks.compiler.differentiating.network import Differentiated
+from edgetrain.tasks.compiler.exporting import slow_because
+from edgetrain.tasks.compiler.half_precision import halved
+from edgetrain.tasks.compiler.losses import ENDINGS, keras_loss_of
+from edgetrain.tasks.compiler.lowering.ops import SCALE
+from edgetrain.tasks.compiler.lowering.rows import INPUT as MODEL_INPUT
+from edgetrain.tasks.compiler.lowering.rows import rows_of
+from edgetrain.tasks.compiler.variables import program_weights
+
+Tensor = Any
+#: The input of both files, one example; for a detector a picture in the format of `detector.json`.
+INPUT: Final = "input"
+#: Outputs of models that predict numbers, and of those that end in a softmax or in sigmoids.
+NUMBERS: Final = "numbers"
+PROBABILITIES: Final = "probabilities"
+#: The lowest finite number.
+LEAST: Final = float(np.finfo(np.float32).min)
+#: Below every weight and input. (The converter would remove a minimum with `LEAST`.)
+BELOW_ALL: Final = -1e30
+
+
+@dataclass(frozen=True)
+class Frozen:
+    """`graph` is a GraphDef (`frozen_inference_graph.pb`), `program` a .tflite file; both have the same input and outputs."""
+
+    graph: bytes
+    program: bytes
+
+
+def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
+    """Freeze a model. Its output is the same as in Keras; a classifier also returns its `logits` [1, ..., classes].
+
+    A detector returns the result of `edgetrain.detection.centres.read_answer`.
+
+    `apart` keeps each weight in a separate constant, at the cost of a few cheap operators. It is for models in which every layer has a fast
+    form;
+    `freeze_general` does the same for others.
+    """
+    if slow_because(model, spec) is not None:
+        return freeze_general(model, spec)
+    return _frozen(
+        lambda example: _with_separated_layers(model, example) if apart else model(example, training=False), model, spec
+    )
+
+
+def freeze_general(
+    model: Any, spec: TaskSpec, computed: Collection[str] = (), *, network: Differentiated | None = None
+) -> Frozen:
+    """Freeze a model that TensorFlow differentiates. To freeze it again, pass its `network`, which is then not traced again.
+
+    The converter treats the weights named in `computed` as if they depended on the input, and leaves their constants unchanged.
+    """
+    network, weights = network or Differentiated(model, spec), program_weights(model)
+
+    def answer(example: Tensor) -> Tensor:
+        least = tf.minimum(tf.reshape(tf.cast(example, tf.float32), [-1])[0], BELOW_ALL)
+        arguments = [
+            tf.maximum(value, least) if name in computed else tf.constant(value) for name, value in weights.items()
+        ]
+        return network.forward(example, arguments)
+
+    return _frozen(answer, model, spec)
+
+
+def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec) -> Frozen:
+    outputs = outputs_of(model, spec)
+
+    def answer(example: Tensor) -> list[Tensor]:
+        with tf.name_scope("model"):  # a layer may have the same name as an output
+            answered = model_answer(example)
+        return [tf.identity(value, name) for name, value in outputs(answered).items()]
+
+    wanted = tf.TensorSpec([1, *spec.x.shape], tf.float32, name=INPUT)
+    concrete = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function()
+    names = list(outputs(tf.zeros([1, *model.output_shape[1:]])))
+    if concrete.captured_inputs:  # Keras's variables: the model has a fast form
+        definition = convert_variables_to_constants_v2(concrete).graph.as_graph_def()
+        program = stored_frozen_program_of(definition, [INPUT], names)
+    else:
+        definition = concrete.graph.as_graph_def()
+        program = frozen_program_of(concrete.graph, [INPUT], names)
+    return Frozen(definition.SerializeToString(deterministic=True), halved(program))
+
+
+def _with_separated_layers(model: Any, x: Tensor) -> Tensor:
+    """Return the model's output, with maxima that change nothing between some of its layers.
+
+    Without them the converter would merge the constants of two layers: those of a Dense layer and a preceding layer without activation, and
+    those of a Rescaling and its neighbours.
+    """
+    ends = {MODEL_INPUT: x}
+    for number, row in enumerate(rows_of(model)):
+        met = [ends[source] for source in row.sources]
+        y = met[0] if row.meeting is None else row.meeting(met)
+        for layer in row.layers:
+            if isinstance(layer, layers.Dense | layers.Rescaling):
+                y = tf.maximum(y, LEAST)
+            y = layer(y)
+            if isinstance(layer, layers.Rescaling):
+                y = tf.maximum(y, LEAST)
+        ends[number] = y
+    return y
+
+
+def outputs_of(model: Any, spec: TaskSpec) -> Callable[[Tensor], dict[str, Tensor]]:
+    """Return a function that converts a program's output into a frozen model's outputs, by name."""
+    if spec.kind == "detection":
+        return _objects
+    if spec.kind == "regression":
+        return lambda answer: {NUMBERS: answer}
+    ending = keras_loss_of(model, spec).ending
+    if ending is None:
+        return lambda answer: {LOGITS: answer}
+    return lambda answer: {PROBABILITIES: ENDINGS[ending](answer), LOGITS: answer}
+
+
+def _objects(answer: Tensor) -> dict[str, Tensor]:
+    """Move logits below their highest neighbour's under NO_CENTRE, by arithmetic only, which every runtime computes fast."""
+    batch, height, width, channels = answer.shape
+    classes = channels - BOX_NUMBERS
+    logits = tf.slice(answer, [0, 0, 0, 0], [batch, height, width, classes])
+    boxes = tf.slice(answer, [0, 0, 0, classes], [batch, height, width, BOX_NUMBERS])
+    highest = tf.nn.max_pool2d(logits, 3, 1, "SAME")
+    centres = tf.maximum(logits + (logits - highest) * SCALE, NO_CENTRE)
+    cells = height * width
+    return {BOXES: tf.reshape(boxes, [batch, cells, BOX_NUMBERS]), LOGITS: tf.reshape(centres, [batch, cells, classes])}

@@ -1,0 +1,160 @@
+"""Cut a model after its frozen layers: their output for an example, its features, is the same in every step.
+
+Importing this module imports TensorFlow.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from math import prod
+from typing import Any, Final
+
+import numpy as np
+from keras import Input, KerasTensor, Model, Sequential, layers, tree
+
+from edgetrain.contracts import TensorSpec
+from edgetrain.tasks.compiler.variables import NAMES, program_variables
+
+FEATURES: Final = "features"
+#: Maximum size of an example's features relative to the example: a host stores those of all examples.
+MOST_TIMES: Final = 4
+#: Allowed relative difference between two outputs for the same example, if no layer is random.
+ROUNDING: Final = 1e-3
+SEED: Final = 17
+
+
+@dataclass(frozen=True)
+class Halves:
+    """`front` computes an example's features, and `head` computes the model's output from them. They share the model's layers.
+
+    `is_joined`: the features are several tensors in one row, which the head cuts apart again.
+    """
+
+    front: Any
+    head: Any
+    is_joined: bool = False
+
+    @property
+    def features(self) -> TensorSpec:
+        """Return the shape of one example's features."""
+        return TensorSpec(name=FEATURES, shape=tuple(self.front.output_shape[1:]))
+
+
+def halves_of(model: Any) -> Halves | None:
+    """Cut a model before its first layers that learn or are random.
+
+    Return None if there is no frozen layer before them, or if the features are much larger than an example.
+    """
+    weights = program_variables(model)
+    cut = _Cut({id(variable) for variable in weights.values()})
+    example = Input(model.inputs[0].shape[1:], dtype=model.inputs[0].dtype)
+    answer = cut.through(model, example)
+    if not cut.features or not cut.has_frozen:
+        return None
+    if sum(prod(feature.shape[1:]) for feature in cut.features) > MOST_TIMES * prod(example.shape[1:]):
+        return None
+    front = Model(example, _joined(cut.features))
+    head = Model(cut.inputs[0], answer, name=model.name) if len(cut.inputs) == 1 else _over_joined(cut.inputs, answer)
+    if not _is_repeatable(front):
+        return None
+    head.loss, head.own_metrics = model.loss, getattr(model, "own_metrics", {})
+    setattr(head, NAMES, {id(variable): name for name, variable in weights.items()})
+    return Halves(front, head, len(cut.features) > 1)
+
+
+def frozen_numbers(model: Any) -> int:
+    """Return how many values of a model do not change during training."""
+    moving = {id(variable) for variable in program_variables(model).values()}
+    fixed = (
+        variable for variable in model.variables if id(variable) not in moving and variable.dtype.startswith("float")
+    )
+    return sum(prod(variable.shape) for variable in fixed)
+
+
+class _Cut:
+    """Traverses a model, including models inside it, and calls the layers of the head on new inputs.
+
+    `features` are the tensors between the frozen layers and the head, and `inputs` replace them in the head.
+    """
+
+    def __init__(self, learned: set[int]) -> None:
+        self._learned = learned
+        #: Tensors computed from the example by frozen layers, by identity.
+        self._fixed: dict[int, Any] = {}
+        self.features: list[Any] = []
+        self.inputs: list[Any] = []
+        self.has_frozen = False
+
+    def through(self, model: Any, example: Any) -> Any:
+        """Return the model's output as a tensor of the head."""
+        self._fixed[id(example)] = example
+        return self._given(self._inside(model)(example))
+
+    def _inside(self, model: Any) -> Callable[..., Any]:
+        """Return a function that calls a model's layers one by one."""
+        graph = Model(model.inputs, model.outputs)
+        return lambda *inputs, **_: graph._run_through_graph(tree.flatten(inputs), operation_fn=self._called)
+
+    def _called(self, layer: Any) -> Callable[..., Any]:
+        """Return the function that replaces a layer while the graph is executed."""
+        variables = getattr(layer, "variables", [])
+        moves = any(id(variable) in self._learned or not variable.dtype.startswith("float") for variable in variables)
+        if moves and _is_graph(layer):
+            return self._inside(layer)
+
+        def call(*args: Any, **kwargs: Any) -> Any:
+            tensors = [tensor for tensor in tree.flatten((args, kwargs)) if isinstance(tensor, KerasTensor)]
+            if moves or any(id(tensor) not in self._fixed for tensor in tensors):
+                args, kwargs = tree.map_structure(self._given, (args, kwargs))
+                return layer(*args, **kwargs)
+            answers = layer(*args, **kwargs)
+            self._fixed |= {id(answer): answer for answer in tree.flatten(answers)}
+            self.has_frozen = self.has_frozen or bool(variables)
+            return answers
+
+        return call
+
+    def _given(self, value: Any) -> Any:
+        """Return the head's input that replaces a tensor from frozen layers; return anything else unchanged."""
+        if id(value) not in self._fixed:
+            return value
+        places = [id(feature) for feature in self.features]
+        if id(value) not in places:
+            self.features.append(value)
+            self.inputs.append(Input(value.shape[1:], dtype=value.dtype))
+            return self.inputs[-1]
+        return self.inputs[places.index(id(value))]
+
+
+def _is_graph(layer: Any) -> bool:
+    """Return whether a layer is a model whose call only executes its graph."""
+    if isinstance(layer, Sequential):
+        return True
+    return hasattr(layer, "_run_through_graph") and type(layer).call is type(Model(layer.inputs, layer.outputs)).call
+
+
+def _joined(features: Sequence[Any]) -> Any:
+    """Return one tensor with all features, concatenated if there are several."""
+    if len(features) == 1:
+        return features[0]
+    return layers.Concatenate()([layers.Flatten()(feature) for feature in features])
+
+
+def _over_joined(inputs: Sequence[Any], answer: Any) -> Any:
+    """Return a head whose input is the concatenated features."""
+    sizes = [prod(tensor.shape[1:]) for tensor in inputs]
+    ends = [sum(sizes[:number]) for number in range(len(sizes) + 1)]
+    row = Input((ends[-1],))
+    parts = [
+        layers.Reshape(tensor.shape[1:])(row[:, begin:end])
+        for tensor, (begin, end) in zip(inputs, pairwise(ends), strict=True)
+    ]
+    return Model(row, Model(list(inputs), answer)(parts))
+
+
+def _is_repeatable(front: Any) -> bool:
+    """Return whether frozen layers give the same output during training and inference: a user's layer may draw random numbers."""
+    (example,) = front.inputs
+    x = np.random.default_rng(SEED).random((2, *example.shape[1:]), np.float32)
+    once, again = (np.asarray(front(x, training=training)) for training in (False, True))
+    return bool(np.linalg.norm(once - again) <= ROUNDING * np.linalg.norm(once))

@@ -1,0 +1,153 @@
+"""Keras's losses for tasks: from labels and logits to the loss of each example.
+
+Importing this module imports TensorFlow.
+"""
+
+import inspect
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final
+
+import keras
+import tensorflow as tf
+
+from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TaskSpec
+from edgetrain.detection.centres import BOX_NUMBERS
+from edgetrain.errors import TaskInvalid
+from edgetrain.runtime.metrics import is_single_logit
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.compiler.lowering.centres import losses_and_gradient
+from edgetrain.tasks.compiler.lowering.losses import TARGETS
+from edgetrain.tasks.kinds import CLASSES, OWN, loss_named
+
+Tensor = Any
+LossFunction = Callable[[Tensor, Tensor], Tensor]
+#: Activations that convert logits into probabilities.
+ENDINGS: Final[Mapping[str, Callable[[Tensor], Tensor]]] = {"softmax": tf.nn.softmax, "sigmoid": tf.nn.sigmoid}
+#: Losses of logits that are not probabilities.
+OF_LOGITS: Final = ("hinge", "squared_hinge", "categorical_hinge")
+#: Losses that Keras computes only for a whole batch, unless it gets the axes to sum over.
+OVER_AXES: Final = ("dice", "tversky")
+
+
+def softmax_cross_entropy(labels: Tensor, logits: Tensor) -> Tensor:
+    """Return the loss for class numbers [batch, ...] and logits [batch, ..., classes]."""
+    return tf.nn.sparse_softmax_cross_entropy_with_logits(tf.cast(labels, tf.int32), logits)
+
+
+def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
+    """Return the loss for objects [batch, most, 6] and a detector's output [batch, height, width, classes + 4].
+
+    See `edgetrain.tasks.compiler.lowering.centres` and `regions`. The batch's size must be known when the function is traced.
+    """
+
+    @tf.custom_gradient  # type: ignore[untyped-decorator]
+    def loss(by_place: Tensor) -> tuple[Tensor, Callable[[Tensor], Tensor]]:
+        height, width, batch, channels = by_place.shape
+        targets = TARGETS[name](tf.cast(objects, tf.float32), height, width, channels - BOX_NUMBERS)
+        losses, gradient = losses_and_gradient(by_place, targets)
+        return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, batch, 1])
+
+    return loss(tf.transpose(answer, [1, 2, 0, 3]))
+
+
+KERAS_LOSSES: Final[Mapping[str, LossFunction]] = {
+    "softmax_cross_entropy": softmax_cross_entropy,
+    **{name: partial(centres, name=name) for name in TARGETS},
+}
+
+
+@dataclass(frozen=True)
+class KerasLoss:
+    """Computes the loss of each example [batch] from labels in the program's format and a model's logits (or predicted numbers).
+
+    `given` is the task's setting: a name, a function or a Keras object. `ending` is the final activation of the task's model. Functions and
+    objects get the model's original output, and class numbers; Keras's non-sparse losses get 1 and 0 for each class instead.
+    """
+
+    given: Any
+    kind: Kind
+    ending: str | None = None
+
+    def __call__(self, labels: Tensor, logits: Tensor) -> Tensor:
+        """Return the losses.
+
+        Raises:
+            TaskInvalid: the task's own function does not return a loss for each example.
+        """
+        name = loss_named(self.given) or OWN
+        losses = self._own(labels, logits) if name == OWN else self._named(name, labels, logits)
+        if not losses.shape.rank or losses.shape[0] != logits.shape[0]:
+            called = getattr(self.given, "__name__", name)
+            raise TaskInvalid(
+                f"{called} returns {losses.shape} for a batch of {logits.shape[0]}: expected a number for each example"
+            )
+        return tf.reduce_mean(tf.reshape(losses, [losses.shape[0], -1]), 1)
+
+    def _named(self, name: str, labels: Tensor, logits: Tensor) -> Tensor:
+        if name in KERAS_LOSSES:
+            return KERAS_LOSSES[name](labels, logits)
+        function = getattr(keras.losses, name)
+        truth = tf.reshape(self._flags(labels, logits), tf.shape(logits))
+        if name in OF_LOGITS:
+            return function(2 * truth - 1 if name != "categorical_hinge" else truth, logits)
+        if "from_logits" in inspect.signature(function).parameters:
+            return function(truth, logits, from_logits=True)
+        predicted = logits
+        if self.kind != "regression":
+            predicted = ENDINGS["softmax" if self._is_exclusive(logits) else "sigmoid"](logits)
+        axes = {"axis": tuple(range(1, logits.shape.rank))} if name in OVER_AXES else {}
+        return function(truth, predicted, **axes)
+
+    def _own(self, labels: Tensor, logits: Tensor) -> Tensor:
+        answers = ENDINGS[self.ending](logits) if self.ending else logits
+        if not isinstance(self.given, keras.losses.Loss):
+            return self.given(tf.cast(labels, tf.int32) if self.kind == "classification" else labels, answers)
+        is_sparse = "sparse" in type(self.given).__name__.lower()
+        return self.given.call(labels if is_sparse else self._flags(labels, logits), answers)
+
+    def _flags(self, labels: Tensor, logits: Tensor) -> Tensor:
+        """Return 1 for each label that applies, and 0 for the others; learned numbers stay unchanged."""
+        labels = tf.cast(labels, tf.float32)
+        if not self._is_exclusive(logits):
+            return labels
+        classes = tf.constant([float(number) for number in range(logits.shape[-1])])
+        return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - classes))
+
+    def _is_exclusive(self, logits: Tensor) -> bool:
+        """Return whether each example has one class, and a logit for each."""
+        return self.kind == "classification" and logits.shape[-1] > 1
+
+
+def loss_for(task: Task, model: Any, ending: str | None) -> KerasLoss:
+    """Return the loss of one of the task's models, whose final activation `ending` was removed.
+
+    For two classes with a single logit it is the binary cross-entropy, unless the task sets another loss.
+    """
+    loss = _own(task, "loss")
+    if loss_named(loss) == CLASSES and is_single_logit(task.kind, len(task.labels), model.output_shape[-1]):
+        loss = "binary_crossentropy"
+    return KerasLoss(loss, task.kind, ending)
+
+
+def metrics_for(task: Task, ending: str | None) -> dict[str, KerasLoss]:
+    """Return the metrics that a task defines as functions. They are computed like losses, with the same arguments."""
+    own = [name for name in task.metrics if SHORT_METRICS.get(name, name) not in METRICS]
+    return {name: KerasLoss(_own(task, name), task.kind, ending) for name in own}
+
+
+def _own(task: Task, name: str) -> Any:
+    """Return an attribute. A function of labels and outputs is returned unbound, one that also needs the task as a bound method."""
+    member = inspect.getattr_static(type(task), name)
+    if not inspect.isfunction(member):
+        return getattr(task, name)
+    needed = [
+        parameter for parameter in inspect.signature(member).parameters.values() if parameter.default is parameter.empty
+    ]
+    return getattr(task, name) if len(needed) > len(("labels", "answers")) else member
+
+
+def keras_loss_of(model: Any, spec: TaskSpec) -> KerasLoss:
+    """Return the loss that `loss_for` gave a model, or else the one that `spec` names."""
+    return model.loss if isinstance(model.loss, KerasLoss) else KerasLoss(spec.loss, spec.kind)

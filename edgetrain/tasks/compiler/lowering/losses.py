@@ -1,0 +1,125 @@
+"""Losses of a batch with their gradients, with which the backward pass begins.
+
+The learning rate is multiplied into the output's gradient, which takes fewer products than one for each weight. A batch whose mask is all
+zero has loss 0 and gradient 0.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Final, Protocol
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.lowering import centres, regions
+from edgetrain.tasks.compiler.lowering.blocks import ImageShape
+from edgetrain.tasks.compiler.lowering.centres import BOX_NUMBERS, Targets, losses_and_gradient
+from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, positive
+
+
+class Loss(Protocol):
+    """A loss over batches."""
+
+    def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
+        """Return the masked mean over the examples, and learning_rate * its gradient with respect to `answer`, the last block's output."""
+        ...
+
+
+def softmax_cross_entropy(answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
+    """Return the loss for logits [batch, classes] and class numbers [batch]."""
+    batch, classes = answer.shape
+    z = answer - tf.reduce_max(answer, 1, keepdims=True)
+    e = tf.exp(z)
+    total = tf.reduce_sum(e, 1, keepdims=True)
+    m = tf.reshape(mask, [batch, 1])
+    numbers = tf.constant([[float(c) for c in range(classes)]])
+    hot = m * tf.nn.relu(1.0 - tf.abs(tf.reshape(y, [batch, 1]) - numbers))
+    share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
+    loss = tf.reduce_sum(hot * (tf.math.log(total) - z)) * share
+    return loss, (e * (m / total) - hot) * (learning_rate * share)
+
+
+class NumberLoss:
+    """A mean over the numbers of an output [batch, numbers]. `parts` returns the loss of each number and its derivative."""
+
+    def __init__(self, parts: Callable[[Tensor, Tensor], tuple[Tensor, Tensor]]) -> None:
+        self._parts = parts
+
+    def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
+        """See `Loss`."""
+        batch, count = answer.shape
+        losses, derivatives = self._parts(answer, tf.reshape(y, [batch, count]))
+        share = 1.0 / (count * tf.maximum(tf.reduce_sum(mask), 1.0))
+        m = tf.reshape(mask, [batch, 1])
+        return tf.reduce_sum(losses * m) * share, derivatives * (m * (learning_rate * share))
+
+
+def _binary_crossentropy(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
+    """Return the loss for logits, and labels that are 0 or 1."""
+    return tf.nn.relu(z) - z * y + tf.math.log(1.0 + tf.exp(-tf.abs(z))), tf.sigmoid(z) - y
+
+
+def _squared_error(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
+    error = z - y
+    return error * error, 2.0 * error
+
+
+def _absolute_error(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
+    error = z - y
+    return tf.abs(error), _clipped(error * SCALE)
+
+
+def _huber(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
+    """Return Keras's Huber loss, which is quadratic up to an error of 1."""
+    error = z - y
+    near = tf.minimum(tf.abs(error), 1.0)
+    return near * (tf.abs(error) - 0.5 * near), _clipped(error)
+
+
+def _hinge(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
+    """Return the loss for logits, and labels that are 0 or 1."""
+    sign = 2.0 * y - 1.0
+    margin = tf.nn.relu(1.0 - sign * z)
+    return margin, -sign * positive(margin)
+
+
+def _squared_hinge(z: Tensor, y: Tensor) -> tuple[Tensor, Tensor]:
+    sign = 2.0 * y - 1.0
+    margin = tf.nn.relu(1.0 - sign * z)
+    return margin * margin, -2.0 * sign * margin
+
+
+def _clipped(t: Tensor) -> Tensor:
+    return tf.minimum(tf.maximum(t, -1.0), 1.0)
+
+
+#: Losses for outputs [batch, numbers], by their names in `task.json`.
+FAST_LOSSES: Final[Mapping[str, Loss]] = {
+    "softmax_cross_entropy": softmax_cross_entropy,
+    "binary_crossentropy": NumberLoss(_binary_crossentropy),
+    "mean_squared_error": NumberLoss(_squared_error),
+    "mean_absolute_error": NumberLoss(_absolute_error),
+    "huber": NumberLoss(_huber),
+    "hinge": NumberLoss(_hinge),
+    "squared_hinge": NumberLoss(_squared_hinge),
+}
+
+#: The losses of detectors differ in their targets: functions of the objects, the map's height and width, and the number of classes.
+TARGETS: Final[Mapping[str, Callable[[Tensor, int, int, int], Targets]]] = {
+    "centres": centres.targets_of,
+    "regions": regions.targets_of,
+}
+
+
+class CentreLoss:
+    """The loss for a map of centres and boxes, in rows, and objects [batch, most, 6] (`edgetrain.tasks.compiler.lowering.centres`)."""
+
+    def __init__(self, shape: ImageShape, name: str) -> None:
+        self._shape, self._targets_of = shape, TARGETS[name]
+
+    def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
+        """See `Loss`."""
+        s = self._shape
+        targets = self._targets_of(y, s.height, s.width, s.channels - BOX_NUMBERS)
+        losses, gradient = losses_and_gradient(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]), targets)
+        share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
+        weight = tf.reshape(mask * (learning_rate * share), [1, 1, s.batch, 1])
+        return tf.reduce_sum(losses * mask) * share, tf.reshape(gradient * weight, s.rows)

@@ -1,0 +1,96 @@
+"""A lowered model: its rows, its loss, and the backward pass."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.lowering.blocks import ImageShape
+from edgetrain.tasks.compiler.lowering.chain import Chain
+from edgetrain.tasks.compiler.lowering.losses import Loss
+from edgetrain.tasks.compiler.lowering.merge import Meeting
+from edgetrain.tasks.compiler.lowering.ops import Tensor
+from edgetrain.tasks.compiler.lowering.rows import INPUT
+
+
+@dataclass
+class Part:
+    """A lowered row. `sources` are the numbers of earlier parts, or INPUT; `chain` is applied to their joined outputs."""
+
+    sources: tuple[int, ...]
+    meeting: Meeting | None
+    chain: Chain
+
+
+@dataclass
+class Network:
+    """Parts for a fixed batch size, each after its sources; the input is [batch, ...], in its original layout.
+
+    The parts store intermediate results of a pass: create a new network for each traced function.
+    """
+
+    parts: list[Part]
+    loss: Loss
+    #: The shape of the output, unless it is a vector.
+    image: ImageShape | None = None
+
+    @property
+    def weight_names(self) -> list[str]:
+        """Return the model's trainable weights, in order."""
+        return [name for part in self.parts for name in part.chain.weight_names]
+
+    def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
+        """Return the model's output for x [batch, ...], the same as Keras's."""
+        answer, image = self._forward(x, weights), self.image
+        if image is None:
+            return answer
+        by_place = tf.reshape(answer, [image.height, image.width, image.batch, image.channels])
+        return tf.transpose(by_place, [2, 0, 1, 3])
+
+    def _forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
+        """Return the last block's activation."""
+        activations: list[Tensor] = []
+        for part, own in zip(self.parts, self._shares(weights), strict=True):
+            before = [x if source == INPUT else activations[source] for source in part.sources]
+            activations.append(part.chain.forward(part.meeting.forward(before) if part.meeting else before[0], own))
+        return activations[-1]
+
+    def backward(self, d: Tensor, weights: Sequence[Tensor]) -> list[Tensor]:
+        """Return the gradients of all weights, given that of the last block's output."""
+        learns: list[bool] = []  # whether there is a weight in a part or before it
+        for part in self.parts:
+            learns.append(bool(part.chain.weight_names) or any(s != INPUT and learns[s] for s in part.sources))
+        due: dict[int, Tensor] = {len(self.parts) - 1: d}
+        gradients: list[list[Tensor]] = []
+        shares = self._shares(weights)
+        for number in reversed(range(len(self.parts))):
+            if not learns[number]:
+                continue
+            part = self.parts[number]
+            wanted = [source for source in part.sources if source != INPUT and learns[source]]
+            before, own = part.chain.backward(due.pop(number), shares[number], need_input=bool(wanted))
+            gradients.insert(0, own)
+            if not wanted:
+                continue
+            for source, gradient in zip(
+                part.sources, part.meeting.backward(before) if part.meeting else [before], strict=True
+            ):
+                if source in wanted:
+                    due[source] = due[source] + gradient if source in due else gradient
+        return [gradient for group in gradients for gradient in group]
+
+    def loss_and_gradients(
+        self, x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, weights: Sequence[Tensor]
+    ) -> tuple[Tensor, list[Tensor]]:
+        """Return the masked mean of the loss, and learning_rate * its gradient for each weight."""
+        loss, d = self.loss(self._forward(x, weights), y, mask, learning_rate)
+        return loss, self.backward(d, weights)
+
+    def _shares(self, weights: Sequence[Tensor]) -> list[list[Tensor]]:
+        """Return the weights of each part."""
+        shares, position = [], 0
+        for part in self.parts:
+            count = len(part.chain.weight_names)
+            shares.append(list(weights[position : position + count]))
+            position += count
+        return shares

@@ -1,0 +1,93 @@
+"""The targets of the loss `regions`: like those of `centres`, but every cell under an object's bump learns its box.
+
+The peak that a network finds for a large object is often not in the cell of its centre, so the cells around it need the box, too
+(Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection", AAAI 2020, section 4). A cell belongs to the object
+whose bump Y is highest there, if that is above LEAST_BUMP. Its error counts with the weight
+
+    BOX_WEIGHT Y / (the sum of Y over all cells)
+
+so that small and large objects count alike. An error of the centre is measured in half extents of the object, but at least in cells.
+
+All objects are processed at once, so the number of operators does not grow with theirs.
+"""
+
+from typing import Final
+
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.detection.centres import OBJECT_NUMBERS, OBJECT_SIZE
+from edgetrain.tasks.compiler.lowering.centres import LEAST_EXTENT, Targets, axis_of, is_positive
+from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
+
+BOX_WEIGHT: Final = 8.0
+#: The least standard deviation of a bump, in cells: the neighbours of a small object's centre learn its box too.
+LEAST_SPREAD: Final = 0.6
+LEAST_BUMP: Final = 0.02
+#: Each object's bump counts this much less than that of the one before, so that of equal bumps the first is the highest.
+RANK_STEP: Final = 2.0**-20
+#: Pairs of an object and a class whose bumps are in memory at once.
+PAIRS_AT_ONCE: Final = 256
+
+
+def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
+    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.detection.centres`) on a map of height x width cells."""
+    batch, most = objects.shape[:2]
+    numbers = tf.reshape(tf.transpose(objects, [2, 0, 1]), [OBJECT_NUMBERS, batch * most])
+    label, xmin, ymin, xmax, ymax, crowd = (tf.slice(numbers, [i, 0], [1, batch * most]) for i in range(OBJECT_NUMBERS))
+    is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
+    down, right = axis_of(ymin, ymax, height, LEAST_SPREAD), axis_of(xmin, xmax, width, LEAST_SPREAD)
+
+    def by_picture(rows: Tensor) -> Tensor:
+        """Convert [n, batch * most] into [batch, n, most]."""
+        return tf.transpose(tf.reshape(rows, [-1, batch, most]), [1, 0, 2])
+
+    def by_place(cells: Tensor) -> Tensor:
+        """Convert [batch, cells, n] into [height, width, batch, n]."""
+        return tf.transpose(tf.reshape(cells, [batch, height, width, -1]), [1, 2, 0, 3])
+
+    rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
+    bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
+    names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
+    # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition, and make it heat - 1.
+    heat = _highest_by_class(bumps, by_picture(tf.nn.relu(1.0 - tf.abs(label - names))))
+
+    extents = [tf.maximum(ymax - ymin, LEAST_EXTENT), tf.maximum(xmax - xmin, LEAST_EXTENT)]
+    middles = [(ymin + ymax) * (height / 2), (xmin + xmax) * (width / 2)]
+    boxes = concat([*middles, *(tf.math.log(extent * (1 / OBJECT_SIZE)) for extent in extents)], 0)
+    share = BOX_WEIGHT / (tf.reduce_sum(down.bumps, 0, keepdims=True) * tf.reduce_sum(right.bumps, 0, keepdims=True))
+    of_centre = [
+        share * tf.minimum((2 / cells) / extent, 1.0) for extent, cells in zip(extents, (height, width), strict=True)
+    ]
+    weights = concat([*of_centre, share, share], 0)
+    bumps = by_picture(bumps)
+    owned = _owners(bumps)
+    cell_middles = np.zeros((height, width, 1, 4), np.float32)
+    cell_middles[:, :, 0, :2] = np.moveaxis(np.mgrid[:height, :width], 0, -1) + 0.5
+
+    crowds = matmul(by_picture(down.inside * (is_object * crowd)), by_picture(right.inside), adjoint_b=True)
+    return Targets(
+        heat=tf.reshape(heat, [height, width, batch, classes]),
+        boxes=by_place(matmul(owned, by_picture(boxes), adjoint_b=True)) - cell_middles,
+        centres=by_place(matmul(owned * bumps, by_picture(weights), adjoint_b=True)),
+        counted=by_place(1.0 - tf.minimum(crowds, 1.0)),
+    )
+
+
+def _highest_by_class(bumps: Tensor, is_of_class: Tensor) -> Tensor:
+    """Return [cells, batch, classes] for bumps [cells, batch, most] and flags [batch, classes, most]."""
+    (cells, batch, most), classes = bumps.shape, is_of_class.shape[1]
+    step, heats = max(1, PAIRS_AT_ONCE // most), []
+    for first in range(0, classes, step):
+        flags = tf.slice(is_of_class, [0, first, 0], [batch, min(step, classes - first), most])
+        pairs = tf.reshape(bumps, [cells, batch, 1, most]) * tf.reshape(flags, [1, batch, -1, most])
+        heats.append(tf.reduce_max(pairs, 3))
+    return concat(heats)
+
+
+def _owners(bumps: Tensor) -> Tensor:
+    """Return [batch, cells, most]: 1 where a cell belongs to an object, else 0."""
+    ranked = bumps * (1 - RANK_STEP * np.arange(bumps.shape[-1], dtype=np.float32))
+    is_highest = 1.0 - is_positive(tf.reduce_max(ranked, 2, keepdims=True) - ranked)
+    owned = is_highest * is_positive(bumps - LEAST_BUMP)
+    return owned / tf.maximum(tf.reduce_sum(owned, 2, keepdims=True), 1.0)  # rounding may still make two bumps equal

@@ -1,0 +1,91 @@
+"""Interpret the settings of a Keras layer, and refuse those that no block supports."""
+
+from collections.abc import Sequence
+from math import prod
+from typing import Any, Final
+
+from keras import activations, layers
+
+from edgetrain.tasks.compiler.lowering.blocks import ImageShape
+from edgetrain.tasks.compiler.lowering.convolution import Kernel
+from edgetrain.tasks.compiler.lowering.pooling import Pool
+from edgetrain.tasks.compiler.lowering.rows import refused
+
+#: Settings that change a layer's loss, which no block supports.
+EXTRAS: Final = (
+    "kernel_regularizer",
+    "bias_regularizer",
+    "activity_regularizer",
+    "depthwise_regularizer",
+)
+
+
+def weight_names(layer: Any) -> tuple[str, ...]:
+    """Return the names of a layer's weights in a program."""
+    return tuple(f"{layer.name}/{variable.name}" for variable in layer.trainable_variables)
+
+
+def require(layer: Any, holds: bool, otherwise: str) -> None:
+    if not holds:
+        raise refused(layer, otherwise)
+
+
+def check_common(layer: Any) -> None:
+    """Refuse settings that no block supports, for any type of layer."""
+    for name in EXTRAS:
+        require(layer, getattr(layer, name, None) is None, f"{name}: expected none")
+    require(layer, layer.dtype_policy.name == "float32", f"dtype {layer.dtype_policy.name}: expected float32")
+    data_format = getattr(layer, "data_format", "channels_last")
+    require(layer, data_format == "channels_last", f"data format {data_format}: expected channels_last")
+    trainable = [variable.name for variable in layer.trainable_variables]
+    weights = [variable.name for variable in layer.weights]
+    require(layer, trainable == weights, "it is frozen: expected trainable layers")
+    require(
+        layer,
+        weights in ([], ["kernel"], ["kernel", "bias"]),
+        f"its weights are {', '.join(weights)}: expected kernel and bias",
+    )
+
+
+def check_kernel(layer: Any) -> None:
+    require(layer, set(layer.dilation_rate) == {1}, f"dilation {tuple(layer.dilation_rate)}: expected 1")
+    require(layer, layer.padding in ("same", "valid"), f"padding {layer.padding!r}: expected same or valid")
+
+
+def kernel_of(layer: Any, source: ImageShape, filters: int) -> Kernel:
+    """Return the kernel with TensorFlow's padding before an image: if the total is odd, there is one more zero after it."""
+    (height, width), (down, right) = extents(layer.kernel_size), extents(layer.strides)
+    if layer.padding == "same":
+        rows, columns = -(-source.height // down), -(-source.width // right)
+        top = max((rows - 1) * down + height - source.height, 0) // 2
+        left = max((columns - 1) * right + width - source.width, 0) // 2
+    else:
+        rows, columns = (source.height - height) // down + 1, (source.width - width) // right + 1
+        top = left = 0
+    return Kernel(height, width, top, left, source, ImageShape(rows, columns, filters, source.batch))
+
+
+def taps_of(kernel: Kernel, pool: Pool | None) -> int:
+    """Return the number of elements in the window with all candidates of one pool."""
+    height, width = (pool.height, pool.width) if pool else (1, 1)
+    return prod((kernel.height + height - 1, kernel.width + width - 1, kernel.source.channels))
+
+
+def pool_of(layer: Any) -> Pool:
+    size, strides = extents(layer.pool_size), extents(layer.strides)
+    require(layer, size == strides, f"windows {size} with strides {strides}: expected windows that do not overlap")
+    require(layer, layer.padding == "valid", f"padding {layer.padding!r}: expected valid")
+    return Pool(*size)
+
+
+def extents(sizes: Sequence[int]) -> tuple[int, int]:
+    """Return height and width; for a layer over series, which has only a width, the height is 1."""
+    *heights, width = (int(extent) for extent in sizes)
+    return (heights[0] if heights else 1), width
+
+
+def is_relu(layer: Any) -> bool:
+    if type(layer) is layers.Activation:
+        return layer.activation is activations.relu
+    plain = type(layer) is layers.ReLU and layer.max_value is None
+    return plain and not float(layer.negative_slope) and not float(layer.threshold)

@@ -1,0 +1,133 @@
+"""Convolution with strides: rows and columns are separated by their position within a stride, so that nothing is computed in vain."""
+
+from dataclasses import dataclass
+from math import prod
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.lowering.convolution import ConvBlock
+from edgetrain.tasks.compiler.lowering.ops import (
+    SCALE,
+    Tensor,
+    concat,
+    matmul,
+    matmul_apart,
+    matmul_transposed,
+    shift_concat,
+    shift_sum,
+    window,
+)
+
+
+@dataclass
+class StridedConvBlock(ConvBlock):
+    """Output (h, w) depends on the input from (sh h - top, sw w - left) on.
+
+    A kernel's row i uses the input's rows of one phase, (i - top) mod sh, and these form a plain convolution; the same holds for columns.
+    """
+
+    strides: tuple[int, int] = (1, 1)
+
+    def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
+        """See `Block`."""
+        k, out = self.kernel, self.kernel.out
+        kernel = weights[0] * SCALE if self.pool else weights[0]
+        columns = _parted(x, 1, self.strides[1], out.batch)
+        gathered = concat(
+            [
+                window(
+                    columns[(j - k.left) % self.strides[1]],
+                    1,
+                    (j - k.left) // self.strides[1] * out.batch,
+                    out.width * out.batch,
+                )
+                for j in range(k.width)
+            ]
+        )
+        rows, z = _parted(gathered, 0, self.strides[0], 1), None
+        for phase, taps in self._taps_of_rows().items():
+            matrix = tf.reshape(tf.transpose(_chosen(kernel, taps), [1, 2, 0, 3]), [k.width * k.source.channels, -1])
+            shifts = [(i - k.top) // self.strides[0] for i in taps]
+            part = shift_sum(_product(rows[phase], matrix), 0, shifts, out.height, out.channels)
+            z = part if z is None else z + part
+        return self._finish(z, weights, {"rows": rows})
+
+    def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
+        """Compute the gradients, mirroring `forward`, phase by phase."""
+        k, source, out, kernel = self.kernel, self.kernel.source, self.kernel.out, weights[0]
+        d, bias = self._begin(d, weights)
+        rows: list[Tensor] = self.saved["rows"]
+        of_rows: dict[int, Tensor] = {}
+        of_kernel: dict[int, Tensor] = {}
+        for phase, taps in self._taps_of_rows().items():
+            shifts = [-((i - k.top) // self.strides[0]) for i in taps]
+            gathered = shift_concat(d, 0, shifts, rows[phase].shape[0])  # [H / sh, W' B, taps cout]
+            product = tf.reduce_sum(matmul(rows[phase], gathered, adjoint_a=True), 0)
+            for place, i in enumerate(taps):
+                of_kernel[i] = tf.slice(product, [0, place * out.channels], [product.shape[0], out.channels])
+            if need_input:
+                of_rows[phase] = self._spread_phase(gathered, _chosen(kernel, taps))
+        joined = tf.reshape(
+            concat([of_kernel[i] for i in range(k.height)]), [k.width, source.channels, k.height, out.channels]
+        )
+        gradients = [tf.transpose(joined, [2, 0, 1, 3]), *bias]
+        if not need_input:
+            return None, gradients
+        spread = window(_joined(of_rows, 0, self.strides[0], 1), 0, 0, source.height)
+        columns: dict[int, Tensor] = {}
+        length = -(-source.width // self.strides[1]) * source.batch
+        for j in range(k.width):
+            offset = j - k.left
+            part = window(
+                spread, 1, -(offset // self.strides[1]) * source.batch, length, (j * source.channels, source.channels)
+            )
+            phase = offset % self.strides[1]
+            columns[phase] = columns[phase] + part if phase in columns else part
+        return window(_joined(columns, 1, self.strides[1], source.batch), 1, 0, source.width * source.batch), gradients
+
+    def _spread_phase(self, gathered: Tensor, kernel: Tensor) -> Tensor:
+        """Multiply [rows, W' B, taps cout] by the taps' part of the kernel as [taps cout, kw cin]."""
+        if kernel.shape[0] == 1:  # a plain transposed matrix, which the converter would treat differently
+            return matmul_transposed(gathered, tf.reshape(kernel, [-1, self.kernel.out.channels]))
+        matrix = tf.reshape(tf.transpose(kernel, [0, 3, 1, 2]), [gathered.shape[-1], -1])
+        return _product(gathered, matrix)
+
+    def _taps_of_rows(self) -> dict[int, list[int]]:
+        """Return phase of the input's rows -> the kernel's rows that use it."""
+        taps: dict[int, list[int]] = {}
+        for i in range(self.kernel.height):
+            taps.setdefault((i - self.kernel.top) % self.strides[0], []).append(i)
+        return taps
+
+
+def _product(a: Tensor, b: Tensor) -> Tensor:
+    return matmul(a, b) if b.shape[1] > 1 and a.shape[0] > 1 else matmul_apart(a, b)
+
+
+def _chosen(kernel: Tensor, rows: list[int]) -> Tensor:
+    """Return some rows of a kernel [kh, kw, cin, cout]."""
+    return concat([tf.slice(kernel, [i, 0, 0, 0], [1, *kernel.shape[1:]]) for i in rows], 0)
+
+
+def _parted(t: Tensor, axis: int, stride: int, group: int) -> list[Tensor]:
+    """Return for each phase the slices of `axis` (in groups of `group`) at a distance of `stride`, with zeros at the end."""
+    if stride == 1:
+        return [t]
+    length = -(-t.shape[axis] // (stride * group))
+    whole = window(t, axis, 0, length * stride * group)
+    before, after = whole.shape[:axis], whole.shape[axis + 1 :]
+    parted = tf.reshape(whole, [prod(before) * length, stride, group * prod(after)])
+    return [tf.reshape(window(parted, 1, phase, 1), [*before, length * group, *after]) for phase in range(stride)]
+
+
+def _joined(phases: dict[int, Tensor], axis: int, stride: int, group: int) -> Tensor:
+    """Reverse `_parted`; a missing phase is zero."""
+    if stride == 1:
+        return phases[0]
+    shape = next(iter(phases.values())).shape
+    before, after, length = shape[:axis], shape[axis + 1 :], shape[axis] // group
+    total = None
+    for phase, part in phases.items():
+        placed = window(tf.reshape(part, [prod(before) * length, 1, group * prod(after)]), 1, -phase, stride)
+        total = placed if total is None else total + placed
+    return tf.reshape(total, [*before, length * stride * group, *after])

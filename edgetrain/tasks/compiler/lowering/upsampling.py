@@ -1,0 +1,32 @@
+"""Nearest-neighbour upsampling: each pixel becomes a window of equal ones, whose gradients are added."""
+
+from dataclasses import dataclass
+
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.lowering.blocks import ImageShape
+from edgetrain.tasks.compiler.lowering.ops import Tensor
+
+
+@dataclass
+class UpsampleBlock:
+    """[H, W B, C] -> [fh H, fw W B, C]."""
+
+    shape: ImageShape
+    height: int
+    width: int
+    weight_names: tuple[str, ...] = ()
+
+    def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
+        """See `Block`."""
+        s = self.shape
+        ones = tf.constant(np.ones((1, self.height, 1, self.width, 1), np.float32))
+        spread = tf.reshape(x, [s.height, 1, s.width, 1, s.batch * s.channels]) * ones
+        return tf.reshape(spread, [s.height * self.height, s.width * self.width * s.batch, s.channels])
+
+    def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
+        """See `Block`."""
+        s = self.shape
+        windows = tf.reshape(d, [s.height, self.height, s.width, self.width, s.batch * s.channels])
+        return tf.reshape(tf.reduce_sum(windows, [1, 3]), s.rows), []

@@ -1,0 +1,337 @@
+"""Choose a block for each layer of a Keras model, row by row, from the first layer to the last."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+from keras import activations, layers
+
+from edgetrain.contracts import LossName
+from edgetrain.tasks.compiler.lowering.blocks import Block, ImageShape, RowsBlock
+from edgetrain.tasks.compiler.lowering.chain import Chain
+from edgetrain.tasks.compiler.lowering.convolution import ConvBlock, FirstConvBlock
+from edgetrain.tasks.compiler.lowering.dense import (
+    DenseBlock,
+    FlattenBlock,
+    FlattenDenseBlock,
+    FlattenInputBlock,
+    ReluBlock,
+    SigmoidBlock,
+)
+from edgetrain.tasks.compiler.lowering.depthwise import DepthwiseBlock
+from edgetrain.tasks.compiler.lowering.losses import FAST_LOSSES, TARGETS, CentreLoss
+from edgetrain.tasks.compiler.lowering.merge import ConcatMeeting, Meeting, SumMeeting
+from edgetrain.tasks.compiler.lowering.network import Network, Part
+from edgetrain.tasks.compiler.lowering.pooling import AverageBlock, Pool, PoolBlock
+from edgetrain.tasks.compiler.lowering.rescaling import RescaleBlock
+from edgetrain.tasks.compiler.lowering.rows import INPUT, NoFastForm, Row, layers_in_order, refused, rows_of
+from edgetrain.tasks.compiler.lowering.series import SeriesBlock, SeriesConvBlock
+from edgetrain.tasks.compiler.lowering.settings import (
+    check_common,
+    check_kernel,
+    extents,
+    is_relu,
+    kernel_of,
+    pool_of,
+    require,
+    taps_of,
+    weight_names,
+)
+from edgetrain.tasks.compiler.lowering.strided import StridedConvBlock
+from edgetrain.tasks.compiler.lowering.upsampling import UpsampleBlock
+from edgetrain.tasks.compiler.lowering.winograd import WinogradConvBlock, is_worth_it
+
+SUPPORTED: Final = (
+    "Dense, Conv1D and Conv2D (same or valid), DepthwiseConv2D (stride 1), MaxPooling and AveragePooling 1D and 2D (windows that do not "
+    "overlap), GlobalAveragePooling 1D and 2D, UpSampling2D (nearest), Add, Concatenate, Flatten, ReLU, sigmoid, Rescaling (by one number)"
+)
+MAX_POOLS: Final = (layers.MaxPooling1D, layers.MaxPooling2D)
+RANK_OF_SERIES, RANK_OF_IMAGE = 2, 3
+#: A first convolution cuts out windows by a constant filter of (window's elements)^2 numbers; with more elements than this it is
+#: lowered like any other.
+MOST_TAPS: Final = 256
+
+
+def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> Network:
+    """Lower a Keras model for batches of `batch` examples, with a loss by its name in `task.json`.
+
+    Raises:
+        NoFastForm: the message names the layer, and the setting that cannot be lowered.
+    """
+    rows, shape = rows_of(model), tuple(model.inputs[0].shape[1:])
+    if not shape or None in shape:
+        raise refused(
+            layers_in_order(model)[0], f"its input is {list(shape)}: expected a shape without unknown dimensions"
+        )
+    begin, parts, ends = _seen_first(shape, batch), list[Part](), list[Seen]()
+    for row in rows:
+        before = [begin if source == INPUT else ends[source] for source in row.sources]
+        meeting, seen = (None, before[0]) if row.meeting is None else _meeting(row, before)
+        walk = _Walk(row.layers, seen, batch, series=len(shape) == RANK_OF_SERIES, is_last=row is rows[-1])
+        parts.append(Part(row.sources, meeting, Chain(walk.blocks())))
+        ends.append(walk.seen)
+    last, image = parts[-1].chain.blocks[-1:], ends[-1].image
+    if loss in TARGETS:
+        if image is None or not any(isinstance(block, ConvBlock) and not block.relu for block in last):
+            raise refused(layers_in_order(model)[-1], "a detector must end in a Conv2D without activation")
+        return Network(parts, CentreLoss(image, loss), image)
+    if not any(isinstance(block, DenseBlock | FlattenDenseBlock) for block in last):
+        raise refused(layers_in_order(model)[-1], "the model must end in a Dense layer, which gives logits")
+    if loss not in FAST_LOSSES:
+        raise NoFastForm(f"the loss {loss} has no optimised implementation")
+    return Network(parts, FAST_LOSSES[loss])
+
+
+def layers_without_fast_form(model: Any, batch: int) -> list[Any]:
+    """Return the layers that have no fast form even on their own, from input to output."""
+    slow = list[Any]()
+    try:
+        rows = rows_of(model)
+    except NoFastForm:
+        return slow
+    for row in rows:
+        if row.meeting is not None and type(row.meeting) not in (layers.Add, layers.Concatenate):
+            slow.append(row.meeting)
+        for layer in row.layers:
+            shape = tuple(layer._inbound_nodes[-1].input_tensors[0].shape[1:])
+            seen = replace(_seen_first(shape, batch), raw=False)
+            try:
+                _Walk([layer], seen, batch, series=len(shape) == RANK_OF_SERIES, is_last=True).blocks()
+            except NoFastForm:
+                slow.append(layer)
+    return slow
+
+
+@dataclass(frozen=True)
+class Seen:
+    """The input of the next layer: an image (a series has height 1), or a vector for each example; if it is neither, it has another rank.
+
+    `pixel`: the vector was one pixel of an image. `raw`: it has the layout of the input, whatever its values, and not that of rows.
+    """
+
+    image: ImageShape | None
+    flat: bool
+    pixel: bool = False
+    raw: bool = False
+
+
+def _seen_first(shape: tuple[int, ...], batch: int) -> Seen:
+    if len(shape) not in (RANK_OF_SERIES, RANK_OF_IMAGE):
+        return Seen(None, flat=len(shape) == 1, raw=True)
+    height, width, channels = shape if len(shape) == RANK_OF_IMAGE else (1, *shape)
+    return Seen(ImageShape(height, width, channels, batch), flat=False, raw=True)
+
+
+def _meeting(row: Row, before: Sequence[Seen]) -> tuple[Meeting, Seen]:
+    """Return the block that joins the rows before this one, and the input of the next layer."""
+    layer, first = row.meeting, before[0]
+    check_common(layer)
+    if first.image is None and not first.flat:
+        raise refused(layer, "only images, series and vectors are joined")
+    if type(layer) is layers.Add:
+        same = len({block.image for block in before}) == 1 and len(set(row.widths)) == 1
+        require(layer, same, "what it adds has different shapes")
+        return SumMeeting(len(before)), replace(first, pixel=False)
+    if type(layer) is not layers.Concatenate:
+        raise refused(layer, f"expected one of {SUPPORTED}")
+    last = len(layer.output.shape) - 1
+    require(layer, layer.axis in (-1, last), f"axis {layer.axis}: expected the last one")
+    image = first.image and replace(first.image, channels=sum(row.widths))
+    return ConcatMeeting(row.widths), Seen(image, first.flat)
+
+
+class _Walk:
+    """Visits the layers from first to last, and combines a layer with a relu and a pool that follow it."""
+
+    def __init__(self, row: Sequence[Any], seen: Seen, batch: int, *, series: bool, is_last: bool) -> None:
+        self.layers = row
+        self.batch = batch
+        self.series = series
+        self.is_last = is_last
+        self.result: list[Block] = []
+        self.image, self.flat, self.pixel, self.raw = seen.image, seen.flat, seen.pixel, seen.raw
+        self.position = 0
+
+    @property
+    def seen(self) -> Seen:
+        """Return the input of a layer after this row."""
+        return Seen(self.image, self.flat, self.pixel, self._at_input())
+
+    def blocks(self) -> list[Block]:
+        rules: dict[Any, Callable[[Any], Block | None]] = {
+            layers.Conv1D: self._conv,
+            layers.Conv2D: self._conv,
+            layers.MaxPooling1D: self._pool,
+            layers.MaxPooling2D: self._pool,
+            layers.AveragePooling1D: self._pool,
+            layers.AveragePooling2D: self._pool,
+            layers.GlobalAveragePooling1D: self._global_average,
+            layers.GlobalAveragePooling2D: self._global_average,
+            layers.Flatten: self._flatten,
+            layers.Dense: self._dense,
+            layers.ReLU: self._relu,
+            layers.Activation: self._relu,
+            layers.Rescaling: self._rescale,
+            layers.DepthwiseConv2D: self._depthwise,
+            layers.UpSampling2D: self._upsample,
+        }
+        while self.position < len(self.layers):
+            layer = self._take()
+            rule = rules.get(type(layer))
+            if rule is None:
+                raise refused(layer, f"expected one of {SUPPORTED}")
+            check_common(layer)
+            block = rule(layer)
+            if block is not None:
+                self.result.append(block)
+        if not self.is_last and self.image is not None:
+            self._rows(self.image)
+        return self.result
+
+    # --- a rule for each kind of layer ----------------------------------------------------------------------
+
+    def _conv(self, layer: Any) -> Block:
+        image = self._needs_image(layer, "a convolution")
+        check_kernel(layer)
+        require(layer, layer.groups == 1, f"groups {layer.groups}: expected 1")
+        relu = self._activation(layer)
+        pool = self._take_pool()
+        if pool is not None and not relu:
+            relu = self._take_relu()
+        kernel, strides = kernel_of(layer, image, int(layer.filters)), extents(layer.strides)
+        plain = strides == (1, 1)
+        first = self._at_input() and (plain or pool is None) and taps_of(kernel, pool) <= MOST_TAPS
+        if not first:
+            self._rows(image)
+        elif self.series:
+            self.result.append(SeriesBlock())
+        self.image = pool.out(kernel.out) if pool else kernel.out
+        block: ConvBlock
+        if first:
+            block = FirstConvBlock(weight_names(layer), kernel, pool, relu, strides=strides)
+        elif plain and is_worth_it(kernel):
+            block = WinogradConvBlock(weight_names(layer), kernel, pool, relu)
+        elif plain:
+            block = ConvBlock(weight_names(layer), kernel, pool, relu)
+        else:
+            block = StridedConvBlock(weight_names(layer), kernel, pool, relu, strides=strides)
+        return SeriesConvBlock(block) if self.series else block
+
+    def _depthwise(self, layer: Any) -> Block:
+        image = self._needs_image(layer, "a convolution")
+        check_kernel(layer)
+        require(layer, set(layer.strides) == {1}, f"strides {tuple(layer.strides)}: expected 1")
+        require(layer, layer.depth_multiplier == 1, f"depth multiplier {layer.depth_multiplier}: expected 1")
+        relu = self._activation(layer)
+        self._rows(image)
+        kernel = kernel_of(layer, image, image.channels)
+        self.image = kernel.out
+        return DepthwiseBlock(weight_names(layer), kernel, relu)
+
+    def _upsample(self, layer: Any) -> Block:
+        image = self._needs_image(layer, "upsampling")
+        require(layer, layer.interpolation == "nearest", f"interpolation {layer.interpolation!r}: expected nearest")
+        self._rows(image)
+        height, width = extents(layer.size)
+        self.image = replace(image, height=image.height * height, width=image.width * width)
+        return UpsampleBlock(image, height, width)
+
+    def _pool(self, layer: Any) -> Block:
+        image = self._needs_image(layer, "pooling")
+        self._rows(image)
+        pool = pool_of(layer)
+        self.image = pool.out(image)
+        return (PoolBlock if type(layer) in MAX_POOLS else AverageBlock)(image, pool)
+
+    def _global_average(self, layer: Any) -> Block | None:
+        """Pool over one window as large as the image, and flatten the remaining pixel."""
+        image = self._needs_image(layer, "pooling")
+        require(layer, not layer.keepdims, "keepdims: expected False")
+        self._rows(image)
+        pool = Pool(image.height, image.width)
+        self.result.append(AverageBlock(image, pool))
+        self.image = pool.out(image)
+        return self._flatten(layer)
+
+    def _flatten(self, layer: Any) -> Block | None:  # noqa: ARG002 (rules have one signature)
+        image, self.image = self.image, None
+        self.pixel = image is not None and image.height * image.width == 1
+        was_flat, self.flat = self.flat, True
+        if was_flat:
+            return None
+        if image is None or self._at_input():
+            return FlattenInputBlock(self.batch)
+        if self.position < len(self.layers) and type(self.layers[self.position]) is layers.Dense:
+            dense = self._take()
+            check_common(dense)
+            return FlattenDenseBlock(image, self._dense(dense))
+        return FlattenBlock(image)
+
+    def _dense(self, layer: Any) -> DenseBlock:
+        if not self.flat:
+            raise refused(layer, "it is applied to each place of an image or a series: expected a Flatten before it")
+        block = DenseBlock(weight_names(layer), self._activation(layer), self.pixel)
+        self.pixel = False
+        return block
+
+    def _relu(self, layer: Any) -> Block:
+        is_sigmoid = type(layer) is layers.Activation and layer.activation is activations.sigmoid
+        require(layer, is_sigmoid or is_relu(layer), "expected a plain relu or a sigmoid")
+        if self.image is not None:
+            self._rows(self.image)
+        return SigmoidBlock() if is_sigmoid else ReluBlock()
+
+    def _rescale(self, layer: Any) -> Block:
+        numbers = (layer.scale, layer.offset)
+        require(
+            layer,
+            all(isinstance(number, int | float) for number in numbers),
+            f"scale and offset {numbers}: expected numbers",
+        )
+        return RescaleBlock(float(layer.scale), float(layer.offset))
+
+    # --- what the rules share -------------------------------------------------------------------------------
+
+    def _at_input(self) -> bool:
+        """Return whether the next block gets the input in its original layout."""
+        return self.raw and all(isinstance(block, RescaleBlock) for block in self.result)
+
+    def _needs_image(self, layer: Any, what: str) -> ImageShape:
+        """Return the layer's input if it is an image or a series; otherwise raise an error that begins with `what`."""
+        if self.image is None:
+            raise refused(
+                layer, f"{what} needs an image [height, width, channels] or a series [length, channels] before it"
+            )
+        return self.image
+
+    def _rows(self, image: ImageShape) -> None:
+        """Ensure that the next block gets images as rows."""
+        if self._at_input():
+            self.result.extend([SeriesBlock()] if self.series else [])
+            self.result.append(RowsBlock(image))
+
+    def _take(self) -> Any:
+        self.position += 1
+        return self.layers[self.position - 1]
+
+    def _take_relu(self) -> bool:
+        has_relu = self.position < len(self.layers) and is_relu(self.layers[self.position])
+        if has_relu:
+            check_common(self._take())
+        return has_relu
+
+    def _take_pool(self) -> Pool | None:
+        if self.position == len(self.layers) or type(self.layers[self.position]) not in MAX_POOLS:
+            return None
+        layer = self._take()
+        check_common(layer)
+        return pool_of(layer)
+
+    def _activation(self, layer: Any) -> bool:
+        """Return whether the layer ends in a relu, its own or the next layer's."""
+        if layer.activation is activations.relu:
+            return True
+        if layer.activation is not activations.linear:
+            name = getattr(layer.activation, "__name__", type(layer.activation).__name__)
+            raise refused(layer, f"activation {name!r}: expected relu or none (a model ends in logits)")
+        return self._take_relu()

@@ -1,0 +1,117 @@
+"""Convolutions of 3x3 and 5x5 at stride 1 by minimal filtering: a third of the multiplications (`edgetrain.runtime.native.matrices`).
+
+An image is cut into tiles that overlap; tile and kernel are transformed, multiplied point by point, and transformed back. The
+matrices include cutting, padding and joining, so that only products remain.
+"""
+
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+import tensorflow as tf
+
+from edgetrain.runtime.native.matrices import KERNELS, POINTS, minimal_filtering
+from edgetrain.tasks.compiler.lowering.convolution import ConvBlock, Kernel
+from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, matmul
+
+Matrix = npt.NDArray[np.float32]
+TILE: Final = len(POINTS) + 1
+FEWEST_CHANNELS: Final = 8
+#: Positions of the result: for a smaller image the transforms are too small to be efficient.
+FEWEST_PLACES: Final = 100
+#: Channels times filters: transformed kernels up to this size fit into the cache.
+MOST_FILTERS: Final = 128 * 128
+
+
+@dataclass(frozen=True)
+class Axis:
+    """The matrices along one axis: image to tiles [points * tiles, extent], tiles to result, and of the kernel [points, extent]."""
+
+    tiles: int
+    cut: Matrix
+    join: Matrix
+    filters: Matrix
+
+
+def is_worth_it(kernel: Kernel) -> bool:
+    """Return whether tiles save enough multiplications to justify the transforms."""
+    size, out, channels = kernel.height, kernel.out, kernel.source.channels
+    if size != kernel.width or size not in KERNELS or min(channels, out.channels) < FEWEST_CHANNELS:
+        return False
+    if out.height * out.width < FEWEST_PLACES:
+        return False
+    tiles = _tiles(out.height, size) * _tiles(out.width, size)
+    return channels * out.channels <= MOST_FILTERS and 3 * TILE**2 * tiles <= 2 * size**2 * out.height * out.width
+
+
+@dataclass
+class WinogradConvBlock(ConvBlock):
+    """See `ConvBlock`.
+
+    tiles v  [points, tiles, points, tiles * batch, cin] kernel u [points, 1, points, cin, cout]
+    """
+
+    def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:
+        """See `Block`."""
+        k, out, down, right = self.kernel, self.kernel.out, *self._axes()
+        tiles = _both(down.cut, right.cut, tf.reshape(x, [k.source.height, k.source.width, -1]))
+        tiles = tf.reshape(tiles, [TILE, down.tiles, TILE, right.tiles * out.batch, k.source.channels])
+        filters = self._filters(weights[0] * (SCALE if self.pool else 1.0))
+        z = tf.reshape(matmul(tiles, filters), [TILE * down.tiles, TILE * right.tiles, -1])
+        return self._finish(tf.reshape(_both(down.join, right.join, z), out.rows), weights, {"tiles": tiles})
+
+    def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:
+        """Compute the gradients: reverse the order of the products, and transpose each matrix."""
+        k, out, down, right = self.kernel, self.kernel.out, *self._axes()
+        d, bias = self._begin(d, weights)
+        d = _both(down.join.T, right.join.T, tf.reshape(d, [out.height, out.width, -1]))
+        d = tf.reshape(d, [TILE, down.tiles, TILE, right.tiles * out.batch, out.channels])
+        product = tf.reduce_sum(matmul(self.saved["tiles"], d, adjoint_a=True), 1)
+        kernel = _both(down.filters.T, right.filters.T, tf.reshape(product, [TILE, TILE, -1]))
+        gradients = [tf.reshape(kernel, weights[0].shape), *bias]
+        if not need_input:
+            return None, gradients
+        spread = matmul(d, self._filters(weights[0]), adjoint_b=True)
+        spread = _both(down.cut.T, right.cut.T, tf.reshape(spread, [TILE * down.tiles, TILE * right.tiles, -1]))
+        return tf.reshape(spread, k.source.rows), gradients
+
+    def _axes(self) -> tuple[Axis, Axis]:
+        k = self.kernel
+        return (
+            _axis(k.source.height, k.out.height, k.height, k.top),
+            _axis(k.source.width, k.out.width, k.width, k.left),
+        )
+
+    def _filters(self, kernel: Tensor) -> Tensor:
+        k, (down, right) = self.kernel, self._axes()
+        transformed = _both(down.filters, right.filters, tf.reshape(kernel, [k.height, k.width, -1]))
+        return tf.reshape(transformed, [TILE, 1, TILE, k.source.channels, k.out.channels])
+
+
+def _tiles(extent: int, kernel: int) -> int:
+    return -(-extent // (TILE + 1 - kernel))
+
+
+@lru_cache
+def _axis(source: int, out: int, kernel: int, before: int) -> Axis:
+    """Make the matrices for an axis with `before` zeros in front of the image."""
+    results, filters, images = (np.array(matrix, np.float64) for matrix in minimal_filtering(kernel))
+    tiles, step = _tiles(out, kernel), TILE + 1 - kernel
+    cut, join = np.zeros((TILE, tiles, source)), np.zeros((out, TILE, tiles))
+    for tile in range(tiles):
+        for place in range(TILE):
+            if 0 <= (at := tile * step + place - before) < source:
+                cut[:, tile, at] = images[:, place]
+        for place in range(min(step, out - tile * step)):
+            join[tile * step + place, :, tile] = results[:, place]
+    rows = cut.reshape(-1, source), join.reshape(out, -1), filters
+    return Axis(tiles, *(np.ascontiguousarray(matrix, np.float32) for matrix in rows))
+
+
+def _both(down: Matrix, right: Matrix, x: Tensor) -> Tensor:
+    """Multiply by `down` along the first axis of x [rows, columns, numbers], and by `right` along the second."""
+    rows, columns, numbers = x.shape
+    x = matmul(tf.constant(np.ascontiguousarray(down)), tf.reshape(x, [rows, columns * numbers]))
+    return matmul(tf.constant(np.ascontiguousarray(right)[None]), tf.reshape(x, [-1, columns, numbers]))

@@ -1,0 +1,140 @@
+"""Prepare a build for freezing without TensorFlow: store the frozen file without its weights.
+
+Importing this module imports TensorFlow.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from itertools import permutations
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+from ai_edge_litert.interpreter import Interpreter
+from ai_edge_litert.schema_py_generated import Model
+
+from edgetrain.contracts import FrozenWeight, TaskSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.federated.templates import frozen_with
+from edgetrain.tasks.compiler.differentiating.network import Differentiated
+from edgetrain.tasks.compiler.exporting import compare, random_examples, slow_because
+from edgetrain.tasks.compiler.freezing import freeze, freeze_general, outputs_of
+from edgetrain.tasks.compiler.variables import program_variables, program_weights
+
+Weights = Mapping[str, npt.NDArray[np.float32]]
+SEED: Final = 13
+#: Field number of a buffer's bytes in LiteRT's schema.
+DATA_FIELD: Final = 4
+#: Axes of a matrix.
+MATRIX: Final = 2
+
+
+@dataclass(frozen=True)
+class Template:
+    """`body` is a frozen model without the bytes of its weights, `places` says where each belongs."""
+
+    body: bytes
+    places: tuple[FrozenWeight, ...]
+
+
+def template_of(model: Any, spec: TaskSpec) -> Template:
+    """Return the template from which `frozen_with` makes a frozen model with any weights.
+
+    It is checked against Keras; the model keeps its weights.
+
+    Raises:
+        ProgramInvalid: the converter did not store a weight as a block of bytes; the message names it.
+    """
+    rng, own = np.random.default_rng(SEED), program_weights(model)
+    try:
+        drawn = _assign(model, _random(own, rng, spec.statistics))  # so that no two weights have the same bytes
+        whole = slow_because(model, spec) is None
+        template = _cut(freeze(model, spec, apart=True).program, drawn) if whole else _cut_general(model, spec, drawn)
+        _check(template, model, spec, _assign(model, _random(own, rng, spec.statistics)))
+    finally:
+        _assign(model, own)
+    return template
+
+
+def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[str]) -> Weights:
+    """Return normal numbers, scaled so that a deep network's output stays finite; statistics, which include variances, are above 0."""
+    drawn = {
+        name: (rng.standard_normal(values.shape) / np.sqrt(np.prod(values.shape[:-1]))).astype(np.float32)
+        for name, values in weights.items()
+    }
+    return {name: 0.5 + np.abs(values) if name in statistics else values for name, values in drawn.items()}
+
+
+def _assign(model: Any, weights: Weights) -> Weights:
+    for name, variable in program_variables(model).items():
+        variable.assign(weights[name])
+    return weights
+
+
+def _cut_general(model: Any, spec: TaskSpec, weights: Weights) -> Template:
+    """Freeze a model repeatedly until each weight is a separate constant.
+
+    If the converter combined weights into other numbers, it is prevented from doing so, which costs an addition in each call: first for
+    weights with one axis, which are short, and often the only obstacle for the others.
+    """
+    computed, network = set[str](), Differentiated(model, spec)
+    while True:
+        program = freeze_general(model, spec, computed, network=network).program
+        blocks = _blocks(program)
+        lost = {name for name, weight in weights.items() if len(_places(weight, blocks)) != 1} - computed
+        if not lost:
+            return _cut(program, weights)
+        computed |= {name for name in lost if weights[name].ndim < MATRIX} or lost
+
+
+def _cut(program: bytes, weights: Weights) -> Template:
+    """Return the program without the weights' bytes, and their positions."""
+    blocks = _blocks(program)
+    places = sorted((_place(name, array, blocks) for name, array in weights.items()), key=lambda place: place.offset)
+    pieces, end = [], 0
+    for place in places:
+        pieces.append(program[end : place.offset])
+        end = place.offset + weights[place.name].nbytes
+    return Template(b"".join([*pieces, program[end:]]), tuple(places))
+
+
+def _blocks(program: bytes) -> dict[int, npt.NDArray[np.uint8]]:
+    """Return the constants of a .tflite file, by their offset."""
+    model = Model.GetRootAs(program, 0)
+    buffers = [model.Buffers(i) for i in range(model.BuffersLength())]
+    return {
+        buffer._tab.Vector(buffer._tab.Offset(DATA_FIELD)): buffer.DataAsNumpy()
+        for buffer in buffers
+        if buffer.DataLength()
+    }
+
+
+def _place(name: str, weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np.uint8]]) -> FrozenWeight:
+    """Return the only block that contains a weight."""
+    places = _places(weight, blocks)
+    if len(places) != 1:
+        raise ProgramInvalid(f"weight {name} is in {len(places)} constants of the frozen model: expected one")
+    ((offset, axes),) = places.items()
+    return FrozenWeight(name=name, offset=offset, axes=axes)
+
+
+def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np.uint8]]) -> dict[int, tuple[int, ...]]:
+    """Return the offsets of blocks that contain a weight, with the order of its axes there."""
+    places: dict[int, tuple[int, ...]] = {}
+    for axes in permutations(range(weight.ndim)):
+        body = np.ascontiguousarray(weight.transpose(axes)).reshape(-1).view(np.uint8)
+        places |= {begin: axes for begin, block in blocks.items() if np.array_equal(block, body)}
+    return places
+
+
+def _check(template: Template, model: Any, spec: TaskSpec, weights: Weights) -> None:
+    """Check that a model made from the template returns the same as Keras, so that nothing else in it depends on the removed weights."""
+    x = random_examples(np.random.default_rng(SEED), model, spec, 1)
+    program = frozen_with(template.body, spec.model_copy(update={"frozen": template.places}), weights)
+    interpreter = Interpreter(model_content=program, num_threads=1)
+    interpreter.allocate_tensors()
+    interpreter.set_tensor(interpreter.get_input_details()[0]["index"], x)
+    interpreter.invoke()
+    answers = {detail["name"]: interpreter.get_tensor(detail["index"]) for detail in interpreter.get_output_details()}
+    wanted = outputs_of(model, spec)(model(x, training=False))
+    compare("the frozen model", answers, {name: np.asarray(value) for name, value in wanted.items()})

@@ -1,0 +1,1 @@
+"""Read text as people save and type it: encodings, JSON, numbers, names of classes."""

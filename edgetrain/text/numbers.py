@@ -1,0 +1,102 @@
+"""Parse numbers in tables: decimal commas, thousands separators, typographic minus signs, full-width digits."""
+
+import math
+import re
+from collections.abc import Sequence
+from datetime import date
+from decimal import Decimal
+from typing import Final, Literal
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.text.values import BOOLEANS
+
+#: The content of a table's cell: text, or the value from a workbook or a Parquet file.
+Cell = str | bytes | float | bool | Decimal | date | None
+Mark = Literal[".", ","]
+
+OTHER: Final[dict[Mark, Mark]] = {".": ",", ",": "."}
+#: Characters that are typed or printed instead of ASCII's. The list is complete on purpose: `10²` is not 102.
+ASCII: Final[dict[int, str]] = str.maketrans(
+    {
+        **{chr(code): chr(code - 0xFEE0) for code in range(0xFF01, 0xFF5F)},  # full-width forms
+        **dict.fromkeys("\u2010\u2011\u2012\u2013\u2212\ufe63", "-"),
+        **dict.fromkeys("\u00a0\u2007\u2009\u202f\u3000", " "),
+        **dict.fromkeys("\u2019\u02bc", "'"),
+    }
+)
+
+
+def _forms(decimal: str, group: str) -> tuple[re.Pattern[str], re.Pattern[str]]:
+    """Return patterns of numbers with this decimal mark: without thousands separators, and with them."""
+    plain = rf"(?:\d+(?:_\d+)*{decimal}?\d*|{decimal}\d+)(?:[eE][+-]?\d+)?"
+    grouped = rf"[1-9]\d{{0,2}}([{group}' ])\d{{3}}(?:\1\d{{3}})*(?:{decimal}\d*)?"
+    return re.compile(plain), re.compile(grouped)
+
+
+FORMS: Final[dict[Mark, tuple[re.Pattern[str], re.Pattern[str]]]] = {".": _forms(r"\.", ","), ",": _forms(",", r"\.")}
+WORD: Final = re.compile(r"\D*|[^\W\d][\w-]*|\d{1,4}([-/.])\d{1,2}\1\d{1,4}(\D.*)?|\d{1,2}:\d{2}\b.*")
+NEGATIVE: Final = re.compile(r"-\s*(.+)|\((.+)\)|(.+)-")
+
+
+def number_in(cell: Cell, decimal: Mark) -> float | None:
+    """Return a cell's finite number, or None; `decimal` is the mark before its fraction.
+
+    `(4.5)` and `4.5-` are negative, as in accounting and SAP.
+    """
+    if isinstance(cell, str):
+        text = cell.translate(ASCII).strip()
+        negative = NEGATIVE.fullmatch(text)
+        if negative:
+            value = _unsigned(next(filter(None, negative.groups())), decimal)
+            return None if value is None else -value
+        return _unsigned(text.removeprefix("+"), decimal)
+    if isinstance(cell, bool | int | float | Decimal):
+        value = float(cell)
+        return value if math.isfinite(value) else None
+    return None
+
+
+def is_word(cell: Cell) -> bool:
+    """Return whether a cell cannot be a number: it is empty, a date or time, a name like `sensor-7`, or text without digits."""
+    if isinstance(cell, str):
+        return WORD.fullmatch(cell.strip()) is not None
+    return not isinstance(cell, int | float | Decimal)
+
+
+def numbers_in(cells: Sequence[Cell], decimal: Mark) -> tuple[npt.NDArray[np.float64], int | None]:
+    """Return a column's numbers, and the first cell without one; such cells become NaN."""
+    try:
+        values = np.fromiter(map(float, _as_python_writes(cells, decimal)), np.float64, len(cells))  # type: ignore[arg-type]
+    except (TypeError, ValueError):
+        read = (number_in(cell, decimal) for cell in cells)
+        values = np.array([np.nan if value is None else value for value in read], np.float64)
+    wrong = np.flatnonzero(~np.isfinite(values))
+    values[wrong] = np.nan
+    return values, int(wrong[0]) if len(wrong) else None
+
+
+def _as_python_writes(cells: Sequence[Cell], decimal: Mark) -> Sequence[Cell]:
+    """Replace decimal commas by points, if no other change is needed.
+
+    Raises:
+        ValueError: other changes are needed.
+    """
+    if decimal == ".":
+        return cells
+    texts = [cell for cell in cells if isinstance(cell, str)]
+    if len(texts) < len(cells) or "." in "".join(texts):
+        raise ValueError("a workbook's number, or a point between thousands")
+    return [text.replace(",", ".") for text in texts]
+
+
+def _unsigned(text: str, decimal: Mark) -> float | None:
+    plain, grouped = FORMS[decimal]
+    if plain.fullmatch(text):
+        value = float(text.replace(",", "."))
+        return value if math.isfinite(value) else None
+    if grouped.fullmatch(text):
+        return float(re.sub(rf"[{OTHER[decimal]}' ]", "", text).replace(",", "."))
+    flag = BOOLEANS.get(text.casefold())
+    return None if flag is None else float(flag)

@@ -1,0 +1,34 @@
+"""The sources of a cloud assembly, and zip files of its folders."""
+
+import os
+import zipfile
+
+from edgetrain.deployment.assembly import SOURCES, source_hash
+from edgetrain.deployment.packaging.layers import CACHE, SITE, _code_layer
+from edgetrain.deployment.sources import sources
+from edgetrain.deployment.targets import host_target
+from localcloud.deployment import _content
+from stacks.packaging.serving import CONTEXT, TRAINING_CONTEXT
+from stacks.project import PROJECT
+
+
+def test_every_part_of_the_functions_layer_is_a_source():
+    """Otherwise `edgetrain up` would deploy an earlier version of a file that was changed."""
+    found = set(sources(PROJECT, SOURCES))
+    with zipfile.ZipFile(_code_layer(PROJECT, host_target(), PROJECT / CACHE)) as layer:
+        assert {name.removeprefix(SITE) for name in layer.namelist()} <= found
+    assert set(sources(PROJECT, (*CONTEXT, *TRAINING_CONTEXT))) <= found
+
+
+def test_the_hash_is_of_this_checkout():
+    assert source_hash() == source_hash()
+
+
+def test_a_folder_is_zipped_the_same_way_every_time(tmp_path):
+    for folder in ("a", "b"):
+        (tmp_path / folder / "sub").mkdir(parents=True)
+        names = ["z.py", "a.py", "sub/m.py"]
+        for name in names if folder == "a" else reversed(names):
+            (tmp_path / folder / name).write_text(name)
+    os.utime(tmp_path / "b" / "z.py", (0, 0))
+    assert _content(tmp_path / "a", "zip") == _content(tmp_path / "b", "zip")

@@ -1,0 +1,64 @@
+"""Select the application for a command, and the folder for its results."""
+
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from edgetrain.deployment import places
+from edgetrain.deployment.copies import SUMS
+from edgetrain.errors import UsageError
+
+
+@pytest.fixture
+def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return an empty folder, as for a user without a checkout."""
+    work = tmp_path / "work"
+    work.mkdir()
+    monkeypatch.chdir(work)
+    monkeypatch.setattr(places, "CHECKOUT", tmp_path / "site-packages")
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    return work
+
+
+def test_a_project_is_found_from_a_folder_below_it(installed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (installed / "stacks").mkdir()
+    (installed / "cdk.json").touch()
+    below = installed / "a" / "b"
+    below.mkdir(parents=True)
+    monkeypatch.chdir(below)
+    assert places.project_dir() == places.application_dir() == places.make_importable() == installed
+    assert sys.path[0] == str(installed)
+
+
+def test_an_editable_installation_has_its_checkout(installed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    checkout = Path(__file__).parents[3]
+    monkeypatch.setattr(places, "CHECKOUT", checkout)
+    assert places.project_dir() == places.application_dir() == checkout
+
+
+def test_without_a_project_results_stay_here_and_the_application_is_in_the_cache(installed: Path) -> None:
+    assert places.project_dir() == installed
+    application = places.application_dir()
+    assert application.parent == installed.parent / "cache" / "edgetrain" / "application"
+    assert {"app.py", "cdk.json", "stacks", "lambdas", "training_jobs", SUMS} <= {
+        path.name for path in application.iterdir()
+    }
+    assert places.application_dir() == application
+    assert list(installed.iterdir()) == []
+
+
+def test_a_cache_that_cannot_be_written(installed: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    (installed / "file").touch()
+    monkeypatch.setenv("XDG_CACHE_HOME", str(installed / "file"))
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    application = places.application_dir()
+    assert application.parents[2] == tmp_path
+    assert (application / "app.py").is_file()
+    monkeypatch.setattr(tempfile, "tempdir", str(installed / "file"))
+    with pytest.raises(
+        UsageError, match=r"cannot be unpacked to .*Not a directory.*: set XDG_CACHE_HOME to a writable folder"
+    ):
+        places.application_dir()

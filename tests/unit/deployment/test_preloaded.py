@@ -1,0 +1,14 @@
+"""Modules that function processes of the embedded cloud share."""
+
+from edgetrain.deployment.process import settings
+from edgetrain.lambda_entry import descriptions, preloaded
+
+
+def test_a_function_reads_no_description_of_the_usual_services(monkeypatch):
+    assert preloaded.__name__ in settings().preloaded
+    monkeypatch.setattr(descriptions.DESCRIPTIONS, "file_loader", None)
+    session = descriptions.new_session()
+    session.set_credentials("id", "key")
+    for service in preloaded.USUAL:
+        client = session.create_client(service, region_name="eu-central-1")
+        assert client.meta.service_model.service_name == service

@@ -1,0 +1,126 @@
+"""Interrupt an update at each of its steps, by SIGKILL and by a full disk. The device always has a working version."""
+
+from pathlib import Path
+
+import pytest
+
+from edgetrain.device.enrolling import join
+from edgetrain.device.identity import IDENTITY_FILE, KEY_FILE, read_identity
+from edgetrain.errors import ApiUnavailable
+from tests.unit.device.conftest import Machine
+from tests.unit.fakes.devices import API, Deployment
+from tests.unit.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.unit.fakes.pictures import jpeg
+
+#: More than the number of steps in an update.
+STEPS = 100
+
+
+def prepared(folder: Path) -> Machine:
+    """Return a device that runs version 1 and should update to version 2."""
+    cloud = Deployment()
+    join(folder, API, cloud.code(), cloud, StumblingDisk())
+    machine = Machine(folder, cloud)
+    cloud.roll_out(1)
+    machine.start().sync()
+    cloud.roll_out(2)
+    return machine
+
+
+def version_without_the_network(machine: Machine) -> int:
+    machine.cloud.away = True
+    device = machine.start()
+    with pytest.raises(ApiUnavailable):
+        device.sync()
+    seen = device.look(jpeg())
+    machine.cloud.away = False
+    assert seen is not None, "nothing runs"
+    return seen.version
+
+
+def left(machine: Machine) -> set[str]:
+    """Return the content of the versions' folder."""
+    return {path.name[:6] for path in (machine.folder / "objects" / "versions").iterdir()}
+
+
+def test_killed_at_each_step_of_an_update(tmp_path: Path):
+    found = []
+    for step in range(STEPS):
+        machine = prepared(tmp_path / str(step))
+        disk = StumblingDisk(killed, step)
+        if not killed_while(lambda machine=machine, disk=disk: machine.start(disk=disk).sync()):
+            break
+        found.append(version_without_the_network(machine))
+        device = machine.start()
+        device.sync()
+        assert device.models.running.version == 2, step
+        assert left(machine) == {"000001", "000002"}, step
+    assert 20 < len(found) < STEPS
+    assert found == sorted(found), "once it runs the new version, it does"
+    assert set(found) == {1, 2}
+
+
+def test_killed_at_each_step_of_going_back(tmp_path: Path):
+    found = []
+    for step in range(STEPS):
+        machine = prepared(tmp_path / str(step))
+        machine.start().sync()
+        machine.cloud.rollouts.roll_back("objects")
+        disk = StumblingDisk(killed, step)
+        if not killed_while(lambda machine=machine, disk=disk: machine.start(disk=disk).sync()):
+            break
+        found.append(version_without_the_network(machine))
+        device = machine.start()
+        device.sync()
+        assert device.models.running.version == 1, step
+    assert 10 < len(found) < STEPS
+    assert set(found) == {1, 2}
+
+
+def test_a_disk_that_is_full_at_any_step_of_an_update(tmp_path: Path):
+    """From that step on, nothing can be written, but files can be deleted."""
+
+    class FullDisk(StumblingDisk):
+        def _step(self, name: str) -> None:
+            self.steps.append(name)
+            if len(self.steps) > (self.at or 0) and name == "write":
+                full()
+
+    for step in range(STEPS):
+        machine = prepared(tmp_path / str(step))
+        disk = FullDisk(at=step)
+        device = machine.start(disk=disk)
+        device.sync()
+        assert device.look(jpeg()).version in {1, 2}, step
+        assert version_without_the_network(machine) in {1, 2}, step
+        again = machine.start()
+        again.sync()
+        assert again.models.running.version == 2, step
+        if len(disk.steps) <= step:
+            break
+    assert 20 < step < STEPS
+
+
+class Ended(BaseException):
+    """The simulated end of the process."""
+
+
+def ended() -> None:
+    raise Ended
+
+
+def test_an_enrolment_that_is_cut_off_is_done_again_with_the_same_code(tmp_path: Path):
+    for step in range(STEPS):
+        cloud, folder = Deployment(), tmp_path / str(step)
+        code, disk = cloud.code(), StumblingDisk(ended, step)
+        try:
+            join(folder, API, code, cloud, disk)
+        except Ended:
+            if not (folder / IDENTITY_FILE).exists():
+                join(folder, API, code, cloud, StumblingDisk())
+        (row,) = cloud.devices.devices()
+        assert read_identity(folder)[0].device == row.device, step
+        assert (folder / KEY_FILE).stat().st_mode & 0o777 == 0o600
+        if len(disk.steps) <= step:
+            break
+    assert step > 5

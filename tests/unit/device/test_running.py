@@ -1,0 +1,110 @@
+"""The loops of a device: cameras, pauses, and one complete run."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from edgetrain import limits
+from edgetrain.device.cameras import FolderCamera, camera_of
+from edgetrain.device.identity import checked_api
+from edgetrain.device.running import Pauses, Runner
+from edgetrain.errors import ApiUnavailable, UsageError
+from tests.unit.fakes.devices import Deployment
+from tests.unit.fakes.pictures import jpeg
+
+
+def test_a_folder_is_looked_at_by_name_and_each_picture_once(tmp_path: Path):
+    for name in ("b.jpg", "a.PNG", "notes.txt"):
+        (tmp_path / name).write_bytes(name.encode())
+    camera = FolderCamera(tmp_path)
+    assert list(camera.pictures()) == [("a.PNG", b"a.PNG"), ("b.jpg", b"b.jpg")]
+    assert list(camera.pictures()) == []
+    (tmp_path / "b.jpg").write_bytes(b"new")
+    os.utime(tmp_path / "b.jpg", (1, 1))
+    assert list(camera.pictures()) == [("b.jpg", b"new")]
+
+
+class Snapshots:
+    """A camera's URL."""
+
+    def __init__(self, *pieces: bytes) -> None:
+        self._pieces = pieces
+
+    def pieces(self, url: str):
+        yield from self._pieces
+
+
+def test_a_camera_with_an_address_answers_each_time():
+    camera = camera_of("http://camera.local/now.jpg", Snapshots(b"ab", b"c"))
+    assert [list(camera.pictures()) for _ in range(2)] == [[("camera", b"abc")]] * 2
+    endless = camera_of("http://camera.local/film", Snapshots(*[bytes(limits.MIB)] * 9))
+    with pytest.raises(ApiUnavailable, match="expected a single picture"):
+        list(endless.pictures())
+
+
+@pytest.mark.parametrize("text", ["nowhere", "ftp://camera/x.jpg", __file__])
+def test_what_is_no_camera(text: str):
+    with pytest.raises(UsageError, match="--camera is"):
+        camera_of(text, Snapshots())
+
+
+def test_pauses_grow_without_an_answer():
+    pauses = Pauses(60, chance=lambda _least, most: most)
+    assert pauses.after(answered=True) == 75
+    assert [pauses.after(answered=False) for _ in range(5)] == [120, 240, 480, 900, 900]
+    assert pauses.after(answered=True) == 75
+    urgent = Pauses(1, 5, chance=lambda _least, most: most)
+    assert [urgent.after(answered=False) for _ in range(4)] == [2, 4, 5, 5]
+
+
+@pytest.mark.parametrize("url", ["http://api.example/api", "https://", "api.example", "https://api.example/?x=1"])
+def test_an_invalid_or_insecure_url(url: str):
+    with pytest.raises(UsageError, match="starts with https"):
+        checked_api(url)
+
+
+@pytest.mark.parametrize("url", ["https://api.example/api/", "http://127.0.0.1:4566/api", "http://x.localhost:1/api"])
+def test_an_address(url: str):
+    assert checked_api(url) == url.rstrip("/")
+
+
+def test_one_run_updates_detects_and_sends_its_pictures(machine, cloud: Deployment, tmp_path: Path):
+    cloud.roll_out(1)
+    pictures = tmp_path / "pictures"
+    pictures.mkdir()
+    (pictures / "a.jpg").write_bytes(jpeg())
+    (pictures / "b.jpg").write_bytes(b"no picture")
+    messages: list[tuple[str, int]] = []
+    device = machine.start()
+    runner = Runner(
+        device,
+        FolderCamera(pictures),
+        pauses=Pauses(),
+        tell=lambda name, seen: messages.append((name, seen.version)),
+        say=machine.messages.append,
+    )
+    runner.once()
+    assert messages == [("a.jpg", 1)]
+    assert machine.messages[0] == "version 1 runs"
+    assert machine.messages[1].startswith("b.jpg: ")
+    assert cloud.asked[-1] == "POST /device/feedback"
+    assert len(device.queue) == 0
+
+
+def test_it_stops_on_request(machine, cloud: Deployment, tmp_path: Path):
+    cloud.roll_out(1)
+    machine.start().sync()
+    (tmp_path / "a.jpg").write_bytes(jpeg())
+    cloud.away = True
+    device = machine.start()
+    runner = Runner(
+        device,
+        FolderCamera(tmp_path),
+        pauses=Pauses(),
+        tell=lambda *_: runner.stop(),
+        say=machine.messages.append,
+        look_seconds=0,
+    )
+    runner.run()
+    assert len(device.queue) == 1, "the network was away"

@@ -1,0 +1,68 @@
+"""Simulate runs without a cloud."""
+
+import numpy as np
+import pytest
+
+import edgetrain
+from edgetrain import keys
+from edgetrain.errors import UsageError
+from edgetrain.federated.weights import decode
+from edgetrain.rounds.verification.verify_run import verify_run
+from edgetrain.sdk.data import Split
+from edgetrain.stores.folder import FolderStore
+
+INPUT = {"rounds": 2, "clients_per_round": 4, "client": {"epochs": 1}}
+DATA = Split(clients=6, alpha=1.0, seed=3)
+
+
+@pytest.fixture(scope="module")
+def simulated(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("simulated")
+    seen = []
+    found = edgetrain.simulate("digits", data=DATA, seed=5, folder=folder, on_round=seen.append, **INPUT)
+    return folder, found, seen
+
+
+def test_a_run_is_played_to_its_published_model(simulated):
+    folder, found, seen = simulated
+    assert (found.run.status, found.run.model.version, [round_.round for round_ in seen]) == ("SUCCEEDED", 1, [1, 2])
+    assert found.history["accuracy"].tolist() == [round_.accuracy for round_ in seen]
+    assert (len(found.run.rounds[0].updates), found.run.rounds[0].refused) == (4, ())
+    assert "Training results" in found.report
+    stored = decode((folder / "models" / found.run.model.key).read_bytes())
+    assert {name: array.tolist() for name, array in stored.items()} == {
+        name: array.tolist() for name, array in found.weights.items()
+    }
+    updates = (folder / "runs" / keys.update(found.run.run_id, 1, "x")).parent
+    assert len([*updates.iterdir()]) == 4
+
+
+def test_the_same_input_gives_the_same_model_on_any_number_of_processors(simulated):
+    again = edgetrain.simulate("digits", data=DATA, seed=5, processes=1, **INPUT)
+    for name, array in simulated[1].weights.items():
+        np.testing.assert_array_equal(again.weights[name], array)
+
+
+def test_what_cannot_be_simulated(simulated):
+    with pytest.raises(UsageError, match="devices cannot take part"):
+        edgetrain.simulate("digits", cohort={"lambda": 2, "device": 1})
+    with pytest.raises(UsageError, match="is not empty"):
+        edgetrain.simulate("digits", folder=simulated[0])
+
+
+def test_a_strategy_of_ones_own_from_a_file(tmp_path, simulated):
+    """A user's implementation of the mean produces the same bytes as FedAvg, and its run can be verified."""
+    file = tmp_path / "plain.py"
+    file.write_text(
+        "from dataclasses import dataclass\n@dataclass\nclass Plain:\n    def init(self, params): return {}\n"
+        "    def apply(self, params, state, sums): return (params + sums.mean()).astype('float32'), {}\n"
+    )
+    found = edgetrain.simulate("digits", data=DATA, seed=5, folder=tmp_path / "run", strategy=str(file), **INPUT)
+    for name, array in simulated[1].weights.items():
+        np.testing.assert_array_equal(found.weights[name], array)
+    runs, models = (FolderStore(tmp_path / "run" / bucket) for bucket in ("runs", "models"))
+    verdict = verify_run(runs, models, found.run.run_id)
+    assert (verdict.findings, [round_.recomputed for round_ in verdict.rounds]) == ((), [True, True])
+    (code,) = (tmp_path / "run" / "models" / "strategies").iterdir()
+    code.write_text("another")
+    assert [finding.code for finding in verify_run(runs, models, found.run.run_id).findings] == ["altered"]

@@ -1,0 +1,128 @@
+"""An import is atomic: even after an interruption, a run finds data and a program that belong together."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from edgetrain.contracts import DataIndex, TaskSpec
+from edgetrain.datasets.client_files import CsvSource, HoldOut
+from edgetrain.errors import DataFileInvalid, LayerNotSupported, UsageError
+from edgetrain.sdk.data import Split
+from edgetrain.sdk.documents import ImportDocument
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.importing import import_task
+from edgetrain.stores.current_task import read_index, read_program
+from edgetrain.tasks.base import Task
+from tests.unit.fakes.federation import memory_federation
+from tests.unit.fakes.tasks import LABELS, REFUSED, edited, replace_builds, write_tables
+
+AFTER = (*LABELS, "huge")
+
+
+@pytest.fixture(autouse=True)
+def _no_tensorflow(monkeypatch: pytest.MonkeyPatch) -> None:
+    replace_builds(monkeypatch)
+
+
+@pytest.fixture
+def federation() -> Federation:
+    return memory_federation()
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    return write_tables(tmp_path)
+
+
+def run_import(federation: Federation, folder: Path, of: Task, **more: Any) -> ImportDocument:
+    return import_task(federation, of, CsvSource(of, folder, HoldOut()), progress=lambda _: None, **more)
+
+
+def current(federation: Federation) -> tuple[DataIndex, TaskSpec]:
+    """Return the data and the program with which a run would start."""
+    index = read_index(federation.data, "starter")
+    return index, read_program(federation.models, index)[1]
+
+
+def test_data_and_program_become_current_together(federation: Federation, folder: Path) -> None:
+    document = run_import(federation, folder, edited())
+    index, spec = current(federation)
+    assert (index.dataset_id, spec.labels) == (document.dataset_id, LABELS)
+    run_import(federation, folder, edited(AFTER))
+    index, spec = current(federation)
+    assert index.encoding is not None
+    assert index.encoding.labels == spec.labels == AFTER
+
+
+def test_a_refused_import_changes_nothing(federation: Federation, folder: Path) -> None:
+    run_import(federation, folder, edited())
+    before = snapshot(federation)
+    with pytest.raises(LayerNotSupported):
+        run_import(federation, folder, edited(AFTER, title=REFUSED))
+    assert snapshot(federation) == before, "nothing is read, or stored, for a program that cannot be"
+    (folder / "station-1.csv").write_text("label,a,b,c,d\nlow,1,2,3,4\ntall,1,2,3,4\n")
+    with pytest.raises(DataFileInvalid):
+        run_import(federation, folder, edited(AFTER))
+    assert pointers(federation) == {key: before[key] for key in pointers(federation)}
+    with pytest.raises(UsageError, match="clients is 9999"):
+        import_task(federation, edited(), Split(9999, 1.0, 0), progress=lambda _: None)
+    assert pointers(federation) == {key: before[key] for key in pointers(federation)}
+
+
+class Killed(BaseException):
+    """The simulated process has ended."""
+
+
+def test_an_import_killed_at_any_point_leaves_a_valid_pair_and_can_be_repeated(folder: Path) -> None:
+    between = 0
+    for write in range(1, 1000):
+        federation = memory_federation()
+        run_import(federation, folder, edited())
+        before, pointed = current(federation), pointers(federation)
+        if end_before(write, federation, folder, edited(AFTER)):
+            break
+        assert current(federation) == before, write
+        between += pointers(federation) != pointed
+        # Another import that is killed at the same point also preserves the pair.
+        assert not end_before(write, federation, folder, edited(AFTER[::-1]))
+        assert current(federation) == before, write
+        run_import(federation, folder, edited(AFTER))
+        index, spec = current(federation)
+        assert index.encoding is not None
+        assert index.encoding.labels == spec.labels == AFTER
+    assert between == 1, "once one pointer was written and the other was not"
+
+
+def end_before(write: int, federation: Federation, folder: Path, of: Task) -> bool:
+    """Run an import in a process that ends before its nth write to any bucket. Return whether it made fewer writes."""
+    left = write
+
+    def counted(put: Callable[..., Any]) -> Callable[..., Any]:
+        def put_or_end(*arguments: Any, **more: Any) -> Any:
+            nonlocal left
+            left -= 1
+            if left <= 0:
+                raise Killed
+            return put(*arguments, **more)
+
+        return put_or_end
+
+    with pytest.MonkeyPatch.context() as patch:
+        for store in (federation.data, federation.models):
+            for name in ("put", "put_once"):
+                patch.setattr(store, name, counted(getattr(store, name)))
+        try:
+            run_import(federation, folder, of)
+        except Killed:
+            return False
+    return True
+
+
+def snapshot(federation: Federation) -> dict[str, bytes]:
+    return {key: store.get(key) for store in (federation.data, federation.models) for key in store.keys("")}
+
+
+def pointers(federation: Federation) -> dict[str, bytes]:
+    return {key: body for key, body in snapshot(federation).items() if key.endswith("/current.json")}

@@ -1,0 +1,91 @@
+"""Compare a plan with the subsequent run."""
+
+import json
+
+import pytest
+
+from edgetrain.errors import DataNotFound, UsageError
+from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
+from edgetrain.reporting.reading import read_facts
+from edgetrain.sdk.data import Split, import_data
+from edgetrain.sdk.federation import Federation as Deployed
+from edgetrain.sdk.planning import plan
+from edgetrain.sdk.programs import upload_program
+from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.digits import Digits
+from tests.unit.fakes.federation import OUTPUTS, MemoryExecutions, memory_federation
+from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+
+
+class Ticking(Federation):
+    """A clock that advances by 0.1 s with every call."""
+
+    def clock(self) -> float:
+        self.now += 0.1
+        return self.now
+
+
+@pytest.fixture
+def world() -> Ticking:
+    made = Ticking()
+    put_data(made.stores, clients=10)
+    put_program(made.stores)
+    return made
+
+
+def deployed(world: Federation) -> Deployed:
+    stores = world.stores
+    return Deployed(
+        OUTPUTS,
+        stores.data,
+        stores.runs,
+        stores.models,
+        stores.ledger,
+        stores.tickets,
+        MemoryExecutions(),
+        is_local=True,
+    )
+
+
+def play(world: Federation, rounds: int, clients: int) -> None:
+    world.start(rounds=rounds, clients_per_round=clients)
+    for number in range(1, rounds + 1):
+        world.play(number)
+
+
+def test_a_run_matches_its_plan(world: Ticking) -> None:
+    play(world, rounds=3, clients=6)
+    found = plan(deployed(world), {"task": "toy", "rounds": 3, "clients_per_round": 6})
+    facts = read_facts(world.stores, RUN)
+    cost = cost_of(facts)
+    assert found.seconds == pytest.approx(facts.rounds[-1].ended_at - facts.rounds[0].started_at, rel=0.05)
+    assert found.update_bytes == bytes_out_of_clients(facts.rounds)
+    assert found.kept_bytes == cost.kept_bytes
+    assert found.dollars == pytest.approx(cost.dollars, rel=0.01)
+    assert (found.recorded_runs, found.is_measured) == ((RUN,), False)
+
+
+def test_twice_the_rounds_are_twice_the_bytes(world: Ticking) -> None:
+    play(world, rounds=2, clients=4)
+    few, many = (plan(deployed(world), {"task": "toy", "rounds": rounds}) for rounds in (5, 10))
+    assert few.clients_per_round == 10, "all that there are"
+    assert (many.update_bytes, many.seconds) == (2 * few.update_bytes, pytest.approx(2 * few.seconds, rel=0.01))
+
+
+def test_without_a_recorded_run_a_step_is_measured() -> None:
+    federation = memory_federation()
+    import_data(federation, Digits(), Split(clients=5, alpha=0.5, seed=3))
+    built = load_or_build(Digits(), None)
+    upload_program(federation.models, "digits", built.program_id, built.files)
+    found = plan(federation, {"task": "digits", "client": {"epochs": 1}})
+    assert (found.recorded_runs, found.is_measured, found.clients_per_round) == ((), True, 5)
+    assert found.seconds > 0
+    assert found.dollars > 0
+    json.loads(found.model_dump_json())
+
+
+def test_what_cannot_be_planned(world: Ticking) -> None:
+    with pytest.raises(DataNotFound, match="edgetrain data import --task digits"):
+        plan(deployed(world), {"task": "digits"})
+    with pytest.raises(UsageError, match="clients that are Lambda functions"):
+        plan(deployed(world), {"task": "toy", "cohort": {"device": 3}})

@@ -1,0 +1,20 @@
+"""Every Keras layer is in a table of trainable layers, or is rejected. A new layer makes this fail."""
+
+import keras
+
+from edgetrain.tasks.compiler.differentiating.refusals import REFUSED
+from edgetrain.tasks.compiler.differentiating.settings import layers_within
+from tests.unit.tasks.compiler.differentiating.layer_table import RANDOM, TRAINED
+from tests.unit.tasks.networks import NETWORKS
+
+#: Base classes, and layers for other frameworks.
+NO_LAYERS_OF_MODELS = {
+    *("InputSpec", "Layer", "Wrapper", "FlaxLayer", "JaxLayer", "TFSMLayer", "TorchModuleWrapper"),
+}
+
+
+def test_every_layer_of_keras_has_its_place():
+    there = {member.__name__ for member in vars(keras.layers).values() if isinstance(member, type)}
+    models = [build() for build in (*TRAINED.values(), *RANDOM.values(), *NETWORKS.values())]
+    trained = {type(layer).__name__ for model in models for layer in layers_within(model)}
+    assert there - trained == REFUSED.keys() | NO_LAYERS_OF_MODELS

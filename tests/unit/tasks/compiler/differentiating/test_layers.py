@@ -1,0 +1,75 @@
+"""The gradients in programs of models that TensorFlow differentiates equal TensorFlow's own."""
+
+import numpy as np
+import pytest
+
+from edgetrain.runtime import signatures
+from edgetrain.tasks.compiler import templates
+from edgetrain.tasks.compiler.lowering import NoFastForm, lower
+from edgetrain.tasks.compiler.variables import program_variables
+from tests.slow import slow_except
+from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED
+from tests.unit.tasks.compiler.lowering.test_templates import answers, filled
+from tests.unit.tasks.networks import BATCH, exported_of, tensorflow_step
+
+RATE = 0.5
+#: The cases of `make test`.
+SAMPLE = ("words", "attention", "normalised by batches", "partly frozen", "used twice", "a model in a model")
+
+
+@pytest.mark.parametrize("case", slow_except(TRAINED, *SAMPLE))
+def test_gradients_are_tensorflows(case):
+    made = exported_of(case, TRAINED[case])
+    with pytest.raises(NoFastForm):
+        lower(made.model, BATCH)
+    rng = np.random.default_rng(3)
+    x = rng.uniform(0, 3, (BATCH, *made.spec.x.shape)).astype(np.float32)
+    y, mask = (np.arange(BATCH) % CLASSES).astype(np.float32), (np.arange(BATCH) != 1).astype(np.float32)
+    kept = mask > 0  # padding counts nowhere, not even in batch statistics
+    before = made.weights
+    loss, wanted = tensorflow_step(made.model, x[kept], y[kept], mask[kept])
+    after = made.weights
+    for name, variable in program_variables(made.model).items():
+        variable.assign(before[name])
+    inputs = {"x": x, "y": y, "mask": mask, "learning_rate": np.float32(RATE)}
+    found = made.run(signatures.GRADIENTS, made.weights, **inputs)
+    assert found[signatures.LOSS] == pytest.approx(loss, abs=1e-5)
+    for i, (name, gradient) in enumerate(zip(before, wanted, strict=True)):
+        falls = before[name] - after[name] if name in made.spec.statistics else RATE * gradient
+        assert falls.any(), f"{name} has no gradient: nothing is compared"
+        np.testing.assert_allclose(found[signatures.gradient(i)], falls, atol=1e-5, err_msg=name)
+
+
+@pytest.mark.parametrize("case", RANDOM)
+@pytest.mark.slow
+def test_random_layers_have_tensorflows_gradients_with_the_same_numbers(case):
+    made, rng = exported_of(case, RANDOM[case]), np.random.default_rng(3)
+    x, noise = (rng.random(shape, np.float32) for shape in ((BATCH, *made.spec.x.shape), made.spec.noise))
+    y, mask = (np.arange(BATCH) % CLASSES).astype(np.float32), np.ones(BATCH, np.float32)
+    inputs = {"x": x, "y": y, "mask": mask, "learning_rate": np.float32(RATE)}
+    found = made.run(signatures.GRADIENTS, made.weights, **inputs, noise=noise)
+    reference = made.network.reference([*inputs.values(), *made.weights.values()], noise)
+    for i, wanted in enumerate(reference[1:]):
+        assert wanted.any()
+        np.testing.assert_allclose(found[signatures.gradient(i)], wanted, atol=1e-5)
+
+
+def test_equal_models_give_equal_bytes():
+    made, again = exported_of("words", TRAINED["words"]), exported_of.__wrapped__("words", TRAINED["words"])
+    assert (again.program, again.spec) == (made.program, made.spec)
+
+
+def test_frozen_layers_are_constants_of_the_program():
+    made = exported_of("partly frozen", TRAINED["partly frozen"])
+    names = ["depthwise_conv2d/kernel", "depthwise_conv2d/bias", "dense/kernel", "dense/bias"]
+    assert [weight.name for weight in made.spec.weights] == names
+    assert made.spec.statistics == ()
+
+
+@pytest.mark.parametrize("case", slow_except(TRAINED, *SAMPLE))
+def test_a_filled_template_is_the_model(case):
+    made = exported_of(case, TRAINED[case])
+    x = np.random.default_rng(4).uniform(0, 3, (3, *made.spec.x.shape)).astype(np.float32)
+    template = templates.template_of(made.model, made.spec)
+    found = answers(filled(template, made.spec, made.weights), x)["logits"]
+    np.testing.assert_allclose(found, made.model(x), rtol=1e-4, atol=1e-5)

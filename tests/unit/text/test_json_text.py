@@ -1,0 +1,75 @@
+"""Errors in JSON texts are reported with line, column and cause."""
+
+import pytest
+
+from edgetrain.text.json_text import JsonInvalid, parse_json
+
+#: Invalid text -> column (in line 1) and cause.
+FAULTS = {
+    '{"a": [1, 2,]}': (12, "a comma before ]: expected none"),
+    '{"a": 1, }': (8, "a comma before }: expected none"),
+    '{"a": [1, NaN]}': (11, "NaN is not a valid number in JSON: expected a finite number"),
+    '{"a": -Infinity}': (7, "-Infinity is not a valid number in JSON: expected a finite number"),
+    '{"a": nan}': (7, "nan is not a valid number in JSON: expected a finite number"),
+    '{"a": 0,5}': (8, "a comma within a number: expected a point"),
+    '{"a": .5}': (7, ".5 is not a valid number in JSON: expected one such as -0.5"),
+    '{"a": 01}': (7, "01 is not a valid number in JSON: expected one such as -0.5"),
+    '{"a": [1, 2': (12, "the JSON is incomplete: expected the rest of it"),
+    '{"a": 1} x': (10, "there is more after the end of the JSON: expected one document"),
+    "// settings": (1, "a comment, which JSON does not allow"),
+    '{"a": 1 /* one */}': (9, "a comment, which JSON does not allow"),
+    '{"a": 1 # one': (9, "a comment, which JSON does not allow"),
+    "```json": (1, "a Markdown fence: expected only the text between the fences"),
+    "{'a': 1}": (2, 'another quotation mark: expected "'),
+    "{“a”: 1}": (2, 'another quotation mark: expected "'),
+    "{a: 1}": (2, 'a is not in quotes: expected "a"'),
+    '{"a": True}': (7, "True: expected true"),
+    '{"a": None}': (7, "None: expected null"),
+    '{"a": 1 "b": 2}': (9, "expected a comma or a colon before this"),
+    '["x" "y"]': (6, "expected a comma or a colon before this"),
+    '{"a": "x\ty"}': (9, r"a tab within quotes: expected '\t'"),
+    r'{"a": "C:\data"}': (10, r"a backslash within quotes: expected two (\\)"),
+    r'{"a": "C:\u12"}': (10, r"a backslash within quotes: expected two (\\)"),
+    '{"a": [1}': (9, "} does not belong here"),
+    '{"a":}': (6, "} where a value is expected"),
+    "{1: 2}": (2, "'1': expected a name in double quotes"),
+    "<html>": (1, "'<' is not valid JSON: this may be a web page or XML"),
+}
+#: Further texts that are rejected, with column and cause.
+REFUSED = {
+    '{"a": 1e999}': (7, "1e999 is not a valid number in JSON: expected a finite number"),
+    '{"a": 1, "b": {"a": 1, "a": 2}}': (24, "'a' is given twice: expected it only once"),
+    r'{"a": [], "\u0061": 1}': (11, "'a' is given twice: expected it only once"),
+    "": (1, "the text is empty: expected JSON"),
+    '{"a': (2, "these quotes are not closed: expected the rest of the text"),
+}
+
+
+@pytest.mark.parametrize("text", [*FAULTS, *REFUSED])
+def test_a_fault_has_a_place_and_a_cause(text):
+    with pytest.raises(JsonInvalid) as caught:
+        parse_json(text)
+    assert (caught.value.column, caught.value.cause) == (FAULTS | REFUSED)[text]
+    assert caught.value.line == 1
+
+
+def test_the_words_around_a_fault_are_shown_without_control_characters():
+    with pytest.raises(JsonInvalid, match=r'^line 3, column 14: .* \(near .*"rounds": 3, \\x9b2J \}'):
+        parse_json('{\n"task": "digits",\n"rounds": 3, \x9b2J\n}')
+
+
+def test_json_is_parsed_as_it_is():
+    assert parse_json(' {"a": [1, 2.0, -3e2, true, null, "größe, NaN: {"], "b": {"a": {}}}\n') == {
+        "a": [1, 2.0, -300.0, True, None, "größe, NaN: {"],
+        "b": {"a": {}},
+    }
+
+
+def test_the_cause_is_also_reported_for_a_long_text():
+    with pytest.raises(JsonInvalid, match=r"^line 1, column 1: Infinity is not a valid number in JSON"):
+        parse_json("[" + "1," * 2**19 + "Infinity]")
+
+
+def test_what_is_nested_too_deeply_is_refused():
+    with pytest.raises(JsonInvalid, match="nested too deeply"):
+        parse_json("[" * 100_000)

@@ -1,0 +1,1 @@
+"""Programs for contributors, which write generated pages, pictures, weights and test vectors."""

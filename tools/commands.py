@@ -1,0 +1,118 @@
+"""Write docs/reference/commands.md from the command line itself: `python -m tools.commands`."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import typer
+
+from edgetrain.cli.app import CONTENTS, app
+
+PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "commands.md"
+#: Options that have the same meaning wherever they occur.
+SHARED: Final = ("cloud", "data_dir", "as_json")
+HEAD: Final = """\
+# Commands
+
+Every command and option, as `edgetrain COMMAND --help` shows them. `python -m tools.commands` writes this page.
+
+`--version` prints the version. `--verbose`, anywhere in the line, adds a traceback to an error.
+How commands end, and what they print with `--json`: [reference](README.md).
+"""
+
+
+def main() -> None:
+    """Write the page."""
+    PAGE.write_text(page(), encoding="utf-8")
+
+
+def page() -> str:
+    """Return the page as it should be."""
+    root = typer.main.get_command(app)
+    parts = [HEAD, "\n".join(["| command | what it does |", "| --- | --- |", *_contents(root)]) + "\n"]
+    parts += ["## Shared options\n", _shared(root)]
+    for panel, names in CONTENTS.items():
+        parts.append(f"## {panel}\n")
+        for name in names:
+            parts.extend(_sections(root.commands[name], ("edgetrain", name)))  # type: ignore[attr-defined]
+    return "\n".join(parts)
+
+
+def commands(command: Any, path: tuple[str, ...] = ("edgetrain",)) -> Iterator[tuple[tuple[str, ...], Any]]:
+    """Yield each command and group with the words that call it."""
+    yield path, command
+    for name, inner in getattr(command, "commands", {}).items():
+        yield from commands(inner, (*path, name))
+
+
+def _contents(root: Any) -> Iterator[str]:
+    for panel, names in CONTENTS.items():
+        yield f"| **{panel}** | |"
+        for name in names:
+            for words, command in commands(root.commands[name], (name,)):
+                if not hasattr(command, "commands"):
+                    about = command.help.strip().partition("\n\n")[0]
+                    yield f"| [`{' '.join(words)}`](#edgetrain-{'-'.join(words)}) | {' '.join(about.split())} |"
+
+
+def _sections(command: Any, path: tuple[str, ...]) -> Iterator[str]:
+    for words, inner in commands(command, path):
+        arguments = [parameter for parameter in inner.params if parameter.param_type_name == "argument"]
+        yield f"### {' '.join(words)}\n"
+        if hasattr(inner, "commands"):
+            yield f"{inner.help.strip()}\n"
+            continue
+        usage = [*words, *(_argument(parameter) for parameter in arguments), "[OPTIONS]"]
+        yield f"```text\n{' '.join(usage)}\n```\n"
+        yield f"{inner.help.strip()}\n"
+        own = [parameter for parameter in inner.params if parameter.name not in SHARED]
+        if own:
+            yield _table(inner, own)
+        if shared := [f"`{parameter.opts[0]}`" for parameter in inner.params if parameter not in own]:
+            yield f"{'Also' if own else 'Options:'} {', '.join(shared)} ([shared options](#shared-options)).\n"
+
+
+def _argument(parameter: Any) -> str:
+    name = (parameter.metavar or parameter.name.upper()).strip("[].") + ("..." if parameter.nargs == -1 else "")
+    return name if parameter.required else f"[{name}]"
+
+
+def _shared(root: Any) -> str:
+    """Return the table of the options that most commands have, as one of them explains them."""
+    status = root.commands["status"]
+    return _table(status, [parameter for parameter in status.params if parameter.name in SHARED])
+
+
+def _table(command: Any, parameters: list[Any]) -> str:
+    return "\n".join(["| option | meaning | default |", "| --- | --- | --- |", *_rows(command, parameters)]) + "\n"
+
+
+def _rows(command: Any, parameters: list[Any]) -> Iterator[str]:
+    context = typer.Context(command, info_name=command.name)
+    for parameter in parameters:
+        if parameter.hidden:
+            continue
+        if parameter.param_type_name == "argument":
+            name, extra = _argument(parameter), ""
+        else:
+            name, text = parameter.get_help_record(context)
+            name, extra = name.replace("<int range>", "<int>"), text.removeprefix(parameter.help)
+        default = re.search(r"default: \(?(.*?)\)?(?:;|\])", extra)
+        variable = re.search(r"env var: (\w+)", extra)
+        about = " ".join(parameter.help.split())
+        about += f" Environment variable: `{variable[1]}`." if variable else ""
+        needed = "required" if parameter.required else ""
+        cells = [f"`{name}`", about + _bounds(parameter), default[1] if default else needed]
+        yield f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in cells)} |".replace("|  |", "| |")
+
+
+def _bounds(parameter: Any) -> str:
+    least, most = parameter.min or 0, parameter.max
+    if most is None:
+        return f" At least {least}." if least > 1 else ""
+    return f" {least} to {most}."
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,60 @@
+"""Golden vectors of masked updates: a browser's numbers and mask are Python's."""
+
+import base64
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.contracts import ClientSettings, MaskedBytes, NumberFormat, TaskSpec, TensorSpec
+from edgetrain.federated.masking.updates import masked_numbers
+
+SEED: Final = bytes(range(32))
+WEIGHTS: Final = (
+    TensorSpec(name="kernel", shape=(2, 3)),
+    TensorSpec(name="mean", shape=(3,)),
+    TensorSpec(name="bias", shape=(1,)),
+)
+#: Numbers that are rounded half to even, that are at the bound, and means that are far beyond it.
+DELTA: Final = {"kernel": [0.0, 0.25, -0.25, 8.0, -8.0, 2.0**-28], "mean": [-1.5, 1e5, -8.0], "bias": [-(2.0**-29) * 3]}
+SIZES: Final[tuple[tuple[MaskedBytes, int, bool], ...]] = ((6, 27, False), (8, 28, True))
+
+
+def masks_cases() -> list[dict[str, Any]]:
+    """Return masked updates as bytes, for both sizes of numbers, with and without weights and statistics."""
+    spec = TaskSpec(
+        task="golden",
+        title="Golden",
+        model="none",
+        program_batch=1,
+        x=WEIGHTS[0],
+        y=(),
+        weights=WEIGHTS,
+        loss="own",
+        client=ClientSettings(),
+    )
+    delta = {name: np.array(values, np.float32) for name, values in DELTA.items()}
+    cases = []
+    for size, bits, uniform in SIZES:
+        for statistics in ((), ("mean",)):
+            shown = delta if statistics else {**delta, "mean": np.zeros(3, np.float32)}
+            form = NumberFormat(
+                cohort_size=5, max_abs_delta=8.0, max_examples=1024, fraction_bits=bits, masked_bytes=size
+            )
+            found = masked_numbers(
+                shown, spec.model_copy(update={"statistics": statistics}), form, 1 if uniform else 37, SEED
+            )
+            cases.append(
+                {
+                    "number_format": form.model_dump(),
+                    "weighting": "uniform" if uniform else "examples",
+                    "examples": 37,
+                    "statistics": list(statistics),
+                    "tensors": [
+                        {"name": tensor.name, "shape": list(tensor.shape), "values": shown[tensor.name].tolist()}
+                        for tensor in WEIGHTS
+                    ],
+                    "seed": base64.b64encode(SEED).decode(),
+                    "expected": base64.b64encode(found.tobytes()).decode(),
+                }
+            )
+    return cases

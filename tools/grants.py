@@ -1,0 +1,80 @@
+"""Write the table of docs/reference/grants.md from the snapshots of the templates: `python -m tools.grants`."""
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final
+
+from tests.infrastructure.reading import STACKS, listed, short, statements, text
+
+DOCS: Final = Path(__file__).parents[1] / "docs"
+PAGE: Final = DOCS / "reference" / "grants.md"
+SNAPSHOTS: Final = DOCS.parent / "tests" / "infrastructure" / "snapshots"
+BEGIN: Final = "<!-- grants: made by `python -m tools.grants` -->"
+END: Final = "<!-- end of grants -->"
+#: A reference to a resource or to a pseudo parameter such as `AWS::Region`.
+REFERENCE: Final = re.compile(r"\$\{(?:AWS::)?([A-Za-z]+)(?:\.Arn)?\}")
+HEAD: Final = ("| role | actions | on | where |", "| --- | --- | --- | --- |")
+
+
+def main() -> None:
+    """Write the table into the page."""
+    PAGE.write_text(with_table(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
+
+
+def with_table(page: str) -> str:
+    """Return the page with the current table."""
+    before, _, rest = page.partition(BEGIN)
+    _, _, after = rest.partition(END)
+    return f"{before}{BEGIN}\n{table()}\n{END}{after}"
+
+
+def table() -> str:
+    """Return one row for each statement of each role, in the order of the templates."""
+    rows = [row for stack in STACKS for row in _rows(_resources(stack))]
+    return "\n".join([*HEAD, *rows])
+
+
+def _resources(stack: str) -> dict[str, dict[str, Any]]:
+    found: dict[str, dict[str, Any]] = json.loads((SNAPSHOTS / f"{stack}.json").read_text())["Resources"]
+    return {short(name): resource for name, resource in found.items()}
+
+
+def _rows(resources: dict[str, dict[str, Any]]) -> Iterator[str]:
+    """Yield the rows of each role: its own statements, then those of its attached policies."""
+    for name, role in resources.items():
+        if role["Type"] != "AWS::IAM::Role":
+            continue
+        attached = [
+            policy
+            for policy in resources.values()
+            if policy["Type"] == "AWS::IAM::Policy" and f"${{{name}}}" in map(text, policy["Properties"]["Roles"])
+        ]
+        for holder in (role, *attached):
+            for statement in statements(holder):
+                yield f"| {' | '.join((name.removesuffix('Role'), *_cells(statement)))} |"
+
+
+def _cells(statement: dict[str, Any]) -> tuple[str, str, str]:
+    narrowed = [
+        f"{key} {'is set' if operator == 'Null' else 'is' if 'Equals' in operator else 'like'} {_all(value)}".removesuffix(
+            " `false`"
+        )
+        for operator, tests in statement.get("Condition", {}).items()
+        for key, value in tests.items()
+    ]
+    return _all(statement["Action"]), _all(statement["Resource"]), "; ".join(narrowed)
+
+
+def _all(values: Any) -> str:
+    return ", ".join(f"`{_brief(text(value))}`" for value in listed(values))
+
+
+def _brief(spelled: str) -> str:
+    """Shorten `${RunsBucket.Arn}/x` to `RunsBucket/x`; policy variables (`${aws:PrincipalTag/run}`) keep their braces."""
+    return REFERENCE.sub(r"\1", spelled)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,98 @@
+"""Write the Postman collection from the published OpenAPI document: `python -m tools.postman`.
+
+npm's `openapi-to-postmanv2` converts the document. This program adds stable ids, one bearer token for all requests (`{{token}}`, from
+`edgetrain token NAME`), and tests of each answer, which `newman` runs. It leaves out the routes of devices, whose tokens are signed by
+the device's own key, and those of rounds, whose tickets are for one client and one use.
+"""
+
+import json
+import subprocess
+import tempfile
+import uuid
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import quote
+
+from edgetrain.deployment.node import command_of, node_environment
+
+DOCS: Final = Path(__file__).parents[1] / "docs"
+OPENAPI: Final = DOCS / "openapi.json"
+COLLECTION: Final = DOCS / "postman_collection.json"
+PROGRAM: Final = DOCS.parent / "node_modules" / "openapi-to-postmanv2" / "bin" / "openapi2postmanv2.js"
+OPTIONS: Final = {
+    "parametersResolution": "Example",
+    "folderStrategy": "Tags",
+    "includeAuthInfoInExample": False,
+    "alwaysInheritAuthentication": True,
+    "enableOptionalParameters": False,
+}
+#: The converter invents missing examples: with this seed, always the same ones.
+SEEDED: Final = "data:text/javascript," + quote("let s=1;Math.random=()=>(s=(s*16807)%2147483647)/2147483647")
+#: The folder of a tag is called like the tag.
+LEFT_OUT: Final = ("devices", "rounds")
+#: Names of the members that hold an id.
+IDS: Final = ("id", "_postman_id")
+NAMESPACE: Final = uuid.uuid5(uuid.NAMESPACE_URL, "edgetrain/postman")
+#: Runs after each request.
+TEST: Final = """\
+pm.test("the service has no fault", () => pm.expect(pm.response.code).to.be.below(500));
+pm.test("the answer is JSON", () => pm.expect(pm.response.headers.get("Content-Type")).to.match(/^application\\/json/));
+pm.test("the request is one that the API takes", () => pm.expect(pm.response.code).to.be.below(400));"""
+
+
+def main() -> None:
+    """Write the collection."""
+    COLLECTION.write_text(collection(OPENAPI), encoding="utf-8")
+
+
+def collection(openapi: Path) -> str:
+    """Return the collection of an OpenAPI document as the text of its file.
+
+    Raises:
+        NodeMissing: there is no Node.js.
+        RuntimeError: the converter refuses the document; the message is its own.
+    """
+    made = _converted(openapi)
+    made["item"] = [folder for folder in made["item"] if folder["name"] not in LEFT_OUT]
+    made["auth"] = {"type": "bearer", "bearer": [{"type": "string", "key": "token", "value": "{{token}}"}]}
+    script = {"type": "text/javascript", "exec": TEST.splitlines()}
+    made["event"] = [{"listen": "test", "script": script}]
+    return json.dumps(_with_steady_ids(made, ()), indent=2, ensure_ascii=False) + "\n"
+
+
+def _converted(openapi: Path) -> dict[str, Any]:
+    environment = node_environment()
+    node = command_of("node", environment) or ["node"]
+    with tempfile.TemporaryDirectory() as scratch:
+        options, written = Path(scratch, "options.json"), Path(scratch, "collection.json")
+        options.write_text(json.dumps(OPTIONS))
+        command = [*node, "--import", SEEDED, str(PROGRAM), "-s", str(openapi), "-o", str(written), "-c", str(options)]
+        ended = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        if not written.exists():
+            raise RuntimeError(f"{PROGRAM.name} wrote no collection of {openapi}: {ended.stdout} {ended.stderr}")
+        converted: dict[str, Any] = json.loads(written.read_text(encoding="utf-8"))
+    return converted
+
+
+def _with_steady_ids(value: Any, place: tuple[str, ...]) -> Any:
+    """Return `value` with ids that depend only on their position, and without each example's copy of its request."""
+    if isinstance(value, list):
+        return [_with_steady_ids(item, (*place, _name_of(item, index))) for index, item in enumerate(value)]
+    if not isinstance(value, dict):
+        return value
+    kept = {key: member for key, member in value.items() if key != "originalRequest"}
+    return {
+        key: str(uuid.uuid5(NAMESPACE, "/".join(place)))
+        if key in IDS and isinstance(member, str)
+        else _with_steady_ids(member, (*place, key))
+        for key, member in kept.items()
+    }
+
+
+def _name_of(value: Any, index: int) -> str:
+    named = value.get("name") if isinstance(value, dict) else None
+    return f"{index} {named}" if isinstance(named, str) else str(index)
+
+
+if __name__ == "__main__":
+    main()
