@@ -12,7 +12,7 @@ from edgetrain import keys
 from edgetrain.contracts import ClientBatch, DataIndex, SelectedCohort, TrainClientRequest
 from edgetrain.federated.weights import decode, encode
 from edgetrain.limits import DEFAULT_MAX_ABS_DELTA
-from edgetrain.rounds.play import Train
+from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import train_client
 from edgetrain.sdk.data import store_index, store_part

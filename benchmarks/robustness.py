@@ -41,7 +41,7 @@ from edgetrain.federated.aggregation import Update, sum_updates
 from edgetrain.federated.combining import combine_updates
 from edgetrain.federated.strategies import get_rule
 from edgetrain.federated.weights import encode
-from edgetrain.rounds.play import play_round
+from edgetrain.rounds.run_loop import execute_round
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.start_run import start_run
 from edgetrain.sdk.data import Split, make_current
@@ -95,7 +95,7 @@ def play(
     scores: list[float] = []
     for number in range(1, ROUNDS + 1):
         try:
-            play_round(stores, SharedStores(stores), PROGRAMS, RoundRequest(run_id=run_id, round=number), train)
+            execute_round(stores, SharedStores(stores), PROGRAMS, RoundRequest(run_id=run_id, round=number), train)
         except QuorumNotReached:
             return mean(scores[-LAST:]), False
         evaluated = read_record(stores.runs, keys.evaluated_round(run_id, number), EvaluatedRound)

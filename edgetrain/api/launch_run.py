@@ -9,20 +9,20 @@ from edgetrain.api.run_messages import LaunchedRun
 from edgetrain.api.sent_pictures import json_object
 from edgetrain.errors import InvalidRunInput, RequestRefused, RunInputDiffers, RunNotFound, TaskNotFound
 from edgetrain.federated.input_checks import parse_input
-from edgetrain.stores.starting import PlayedRuns, resume_run, start_or_resume
+from edgetrain.stores.starting import RunAccess, resume_run, start_or_resume
 from edgetrain.stores.trained_tasks import Programs, check_trained
 
 EXPECTED: Final = 'a run\'s input, such as {"task": "digits", "rounds": 10}'
 
 
-class Launched(PlayedRuns, Protocol):
+class Launched(RunAccess, Protocol):
     """Runs, and the training programs that they use."""
 
     @property
     def models(self) -> Programs: ...
 
 
-def launch_run(played: Launched, request: Request) -> Response:
+def launch_run(access: Launched, request: Request) -> Response:
     """Start the run that the body describes, in the state machine's own format. A body with only a `run_id` resumes that run.
 
     Raises:
@@ -35,10 +35,10 @@ def launch_run(played: Launched, request: Request) -> Response:
     run_input = json_object(request.body, EXPECTED)
     try:
         if run_input.keys() == {"run_id"}:
-            started = resume_run(played, str(run_input["run_id"]))
+            started = resume_run(access, str(run_input["run_id"]))
         else:
-            check_trained(played.models, parse_input(run_input).task)
-            started = start_or_resume(played, run_input)
+            check_trained(access.models, parse_input(run_input).task)
+            started = start_or_resume(access, run_input)
     except RunNotFound as error:
         raise RequestRefused(f"there is no run {shown(str(run_input['run_id']))}", code="run_not_found") from error
     except (InvalidRunInput, TaskNotFound) as error:

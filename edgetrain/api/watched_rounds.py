@@ -60,18 +60,18 @@ class WatchedRounds:
         return self._looked_at(row.run_id, number, moment)
 
     def _read(self, run_id: str, number: int) -> WatchedRound | None:
-        played = self._history.evaluated(run_id, number)
-        if played is None:
+        finished = self._history.evaluated(run_id, number)
+        if finished is None:
             return None
         fields = set(Spread.model_fields)
         return WatchedRound(
             round=number,
-            updates=by_kind(played.closed.updates),
-            refused=by_reason(played.closed.refused),
-            metrics=dict(played.metrics),
-            shown=shown_of(played.metrics),
-            spread={metric: Spread(**spread.model_dump(include=fields)) for metric, spread in played.spread.items()},
-            seconds=played.seconds,
+            updates=by_kind(finished.closed.updates),
+            refused=by_reason(finished.closed.refused),
+            metrics=dict(finished.metrics),
+            shown=shown_of(finished.metrics),
+            spread={metric: Spread(**spread.model_dump(include=fields)) for metric, spread in finished.spread.items()},
+            seconds=finished.seconds,
         )
 
     def _look(self, run_id: str, number: int, _moment: int) -> LiveRound | None:

@@ -192,7 +192,7 @@ class TrainingWorkflow(Construct):
         return every_tile
 
     def _hand_over(self) -> sfn.CustomState:
-        """Let a new execution play the next rounds, and pass on the run's position afterwards. So no history becomes too long, and the
+        """Let a new execution run the next rounds, and pass on the run's position afterwards. So no history becomes too long, and the
         first execution's status is the run's (docs/adr/0015).
 
         The state machine reads its own ARN from the context, because a reference to itself would be circular. This is a `CustomState`,

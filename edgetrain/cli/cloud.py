@@ -113,7 +113,7 @@ def endpoint_of_environment() -> str | None:
     return os.environ.get(ENDPOINT) or None
 
 
-def pause_between_looks(is_local: bool) -> float:
+def poll_interval(is_local: bool) -> float:
     """Return the polling interval in seconds: short on this machine, longer on AWS, where requests cost money."""
     return LOCAL_PAUSE if is_local else AWS_PAUSE
 

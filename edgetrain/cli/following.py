@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from edgetrain.cli import console, scores
 from edgetrain.cli.application import give_up
-from edgetrain.cli.cloud import pause_between_looks
+from edgetrain.cli.cloud import poll_interval
 from edgetrain.errors import Interrupted, RunNotFound
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ def watch(federation: "Federation", run: "StartedRun", where: "Console") -> "Run
     from edgetrain.sdk.following import RunWatcher, follow_run
 
     where.print(f"run {run.run_id}", soft_wrap=True)
-    looks = follow_run(RunWatcher(federation, run), interval=pause_between_looks(federation.is_local))
+    looks = follow_run(RunWatcher(federation, run), interval=poll_interval(federation.is_local))
     return show_live(looks, where) if where.is_interactive else show_lines(looks, where)
 
 

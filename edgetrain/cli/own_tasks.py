@@ -10,14 +10,14 @@ if TYPE_CHECKING:
     from edgetrain.sdk.federation import Federation
 
 
-def see_changes(federation: "Federation", typed: str, run_input: dict[str, Any]) -> None:
+def check_changes(federation: "Federation", typed: str, run_input: dict[str, Any]) -> None:
     """Rebuild the task's program for a new run if the task's file has changed. An existing run keeps its program.
 
     Raises:
-        EdgetrainError: see `edgetrain.sdk.task_changes.bring_up_to_date`.
+        EdgetrainError: see `edgetrain.sdk.task_changes.update_program`.
     """
     from edgetrain import keys
-    from edgetrain.sdk.task_changes import bring_up_to_date
+    from edgetrain.sdk.task_changes import update_program
     from edgetrain.tasks.registry import changeable_task
 
     run_id = run_input.get("run_id")
@@ -25,7 +25,7 @@ def see_changes(federation: "Federation", typed: str, run_input: dict[str, Any])
         return
     task = changeable_task(typed)
     if task is not None:
-        bring_up_to_date(federation, task, typed, console.note)
+        update_program(federation, task, typed, console.note)
     else:
         _note_changes(federation, typed, "run")
 
@@ -37,15 +37,15 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
 
     Raises:
         UsageError: the task's file was never uploaded.
-        EdgetrainError: see `edgetrain.sdk.task_changes.bring_up_to_date`.
+        EdgetrainError: see `edgetrain.sdk.task_changes.update_program`.
     """
-    from edgetrain.sdk.task_changes import bring_up_to_date
+    from edgetrain.sdk.task_changes import update_program
     from edgetrain.stores.current_task import find_job_archive, read_index, read_program
     from edgetrain.tasks.registry import changeable_task, task_names
 
     task = changeable_task(typed)
     if task is not None:
-        bring_up_to_date(connect(), task, typed, console.note, for_job=True)
+        update_program(connect(), task, typed, console.note, for_job=True)
         return task.name
     if typed not in task_names():
         federation = connect()

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from edgetrain.cli.steps import Say
-from edgetrain.deployment.failures import as_ours
+from edgetrain.deployment.failures import translated_errors
 
 LOOK_SECONDS: Final = 0.5
 
@@ -23,7 +23,7 @@ def shared(endpoint: str, web: str, host: str | None, say: Say) -> Iterator[str]
 
     if host is not None:
         check_own(host)
-    with as_ours(), open_doors(endpoint, web, host or own_address()) as address:
+    with translated_errors(), open_doors(endpoint, web, host or own_address()) as address:
         say(f"Open {address}/ on a phone in the same network.")
         say("The browser warns about the certificate, because this machine has just created it: continue.")
         say(in_squares(f"{address}/"))
@@ -38,7 +38,7 @@ def check_own(host: str) -> None:
     """
     from localcloud.nearby import addresses
 
-    with as_ours():
+    with translated_errors():
         addresses.check_own(host)
 
 

@@ -30,7 +30,7 @@ class RunRow(Contract):
     model_version: int | None = None
     error: str | None = None
     cause: str | None = None
-    #: The executions that played the run before `execution_arn`. None of them can take it back, however late its StartRun is repeated.
+    #: The executions that owned the run before `execution_arn`. None of them can take it back, however late its StartRun is repeated.
     earlier_executions: tuple[str, ...] = ()
 
 

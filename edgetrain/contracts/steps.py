@@ -28,7 +28,7 @@ class ContinuedRun(Contract):
 
 
 class RunPosition(Contract):
-    """The position of a run: the next round to play, or none. With `hand_over`, a new execution is to play it."""
+    """The position of a run: the next round to run, or none. With `hand_over`, a new execution is to run it."""
 
     run_id: Identifier
     next_round: int = Field(ge=1)
@@ -136,6 +136,6 @@ class WriteReportRequest(Contract):
 
 
 class WrittenReport(Contract):
-    """WriteReport's reply: the report's key in RunsBucket, or None if the execution played no run."""
+    """WriteReport's reply: the report's key in RunsBucket, or None if the execution belongs to no run."""
 
     key: str | None

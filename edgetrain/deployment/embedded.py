@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from edgetrain.deployment.assembly import assembly
-from edgetrain.deployment.failures import as_ours
+from edgetrain.deployment.failures import translated_errors
 from localcloud import deployment
 
 __all__ = ["assembly", "deploy"]
@@ -21,5 +21,5 @@ def deploy(
         DeploymentFailed: a stack did not deploy, and was rolled back.
         CloudNotRunning: the endpoint does not respond.
     """
-    with as_ours():
+    with translated_errors():
         return deployment.deploy(endpoint, assembly, progress, only)

@@ -18,7 +18,7 @@ REMEDIES: Final[dict[type[LocalCloudError], str]] = {
 
 
 @contextmanager
-def as_ours() -> Iterator[None]:
+def translated_errors() -> Iterator[None]:
     """Raise Edgetrain's error instead of one of `localcloud`."""
     try:
         yield

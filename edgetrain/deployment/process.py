@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Final
 
-from edgetrain.deployment.failures import as_ours
+from edgetrain.deployment.failures import translated_errors
 from edgetrain.deployment.places import application_dir
 from edgetrain.errors import CloudDidNotStart
 from localcloud import process
@@ -29,7 +29,7 @@ def start(data_dir: Path, *, port: int = DEFAULT_PORT, decisions: Path | None = 
         StoreUnreadable: the data directory cannot be read.
         CloudDidNotStart: the cloud ended immediately; its log has the reason.
     """
-    with as_ours():
+    with translated_errors():
         return process.start(data_dir, port=port, settings=settings(decisions))
 
 

@@ -87,7 +87,7 @@ class Trainer:
             with Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats:
                 update = self._train(ticket, began + ticket.seconds, beats)
                 done.num_examples, done.loss, done.seconds = update.num_examples, update.loss, self._clock() - began
-                self._patiently(began + ticket.seconds, lambda: self._bring(ticket, update, done))
+                self._retry_until(began + ticket.seconds, lambda: self._upload(ticket, update, done))
         except ApiRefused as error:
             done.state, done.reason = "late" if error.code == LATE else "refused", str(error)
         except (ApiUnavailable, UpdateLate) as error:
@@ -99,7 +99,7 @@ class Trainer:
     def _train(self, ticket: Ticket, until: float, beats: Heartbeats) -> TrainedUpdate:
         """Train until the work is done or the round is over."""
         # The files' URLs expire after this time; a later request with the same ticket returns new ones.
-        program, base = self._patiently(
+        program, base = self._retry_until(
             min(until, self._clock() + limits.DOWNLOAD_SECONDS), lambda: self._files_of(ticket)
         )
         x, y = _sample(ticket, *self._data.examples(program.spec))
@@ -131,7 +131,7 @@ class Trainer:
         self._files.sweep((ticket.program, ticket.spec, ticket.weights))
         return self._held[1], base
 
-    def _bring(self, ticket: Ticket, update: TrainedUpdate, done: Contribution) -> None:
+    def _upload(self, ticket: Ticket, update: TrainedUpdate, done: Contribution) -> None:
         """Offer the update, upload it, and offer it again. After a lost answer all steps are repeated: the API knows which are done."""
         offer = UpdateOffer(
             ticket=ticket.ticket,
@@ -149,7 +149,7 @@ class Trainer:
         if not reply.counted:
             raise ApiUnavailable("the API did not find the uploaded update")
 
-    def _patiently(self, until: float, ask: Callable[[], Result]) -> Result:
+    def _retry_until(self, until: float, ask: Callable[[], Result]) -> Result:
         """Return the result of `ask`; retry while the network is down, and one last time at the end."""
         pauses = Pauses(RETRY_SECONDS, LONGEST_PAUSE)
         while True:

@@ -1,4 +1,4 @@
-"""The number of rounds that one execution plays: Step Functions ends an execution at 25,000 events of history (docs/adr/0015).
+"""The number of rounds that one execution runs: Step Functions ends an execution at 25,000 events of history (docs/adr/0015).
 
 Counted in histories without retries (tests/unit/deployment/stepfunctions/test_hand_over.py counts again):
 
@@ -27,14 +27,14 @@ def rounds_per_execution(run_input: RunInput) -> int:
 
 
 def hands_over_after(run_input: RunInput, round_number: int) -> bool:
-    """Return True if a new execution plays the rounds after this one. It depends only on the round's number, so an execution
+    """Return True if a new execution runs the rounds after this one. It depends only on the round's number, so an execution
     that resumes the run hands over after the same rounds.
     """
     return round_number % rounds_per_execution(run_input) == 0
 
 
 def check_length(run_input: RunInput) -> None:
-    """Refuse a run whose first execution, which plays its part and waits for all others, would have too long a history.
+    """Refuse a run whose first execution, which runs its part and waits for all others, would have too long a history.
 
     Raises:
         ValueError: the message contains what was expected.

@@ -102,8 +102,8 @@ def runs(environment: Mapping[str, str] = os.environ) -> Runs:
 
 
 @dataclass(frozen=True)
-class Played:
-    """`edgetrain.stores.starting.PlayedRuns` for a function."""
+class DeployedRuns:
+    """`edgetrain.stores.starting.RunAccess` for a function."""
 
     runs: S3ObjectStore
     models: S3ObjectStore
@@ -111,11 +111,11 @@ class Played:
     executions: StepFunctionsExecutions
 
 
-def played_runs(environment: Mapping[str, str] = os.environ) -> Played:
+def run_access(environment: Mapping[str, str] = os.environ) -> DeployedRuns:
     """Return the stores needed to start a run; if a name is missing, the cold start fails."""
     runs, models, table = named(environment, "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
     s3 = client("s3", PROMPT)
-    return Played(
+    return DeployedRuns(
         S3ObjectStore(s3, runs),
         S3ObjectStore(s3, models),
         DynamoLedger(client("dynamodb", PROMPT), table),

@@ -35,7 +35,7 @@ class CountedRound:
 
 @dataclass(frozen=True, kw_only=True)
 class RoundFacts(CountedRound):
-    """One closed round (`PlayedRound`) in numbers."""
+    """One closed round (`FinishedRound`) in numbers."""
 
     number: int
     examples: int

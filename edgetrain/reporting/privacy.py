@@ -9,7 +9,7 @@ from edgetrain.reporting.sections import section
 def privacy(facts: RunFacts) -> Markup | None:
     """Build the curve of epsilon over the rounds, or return None if the run is not private."""
     settings = facts.record.input.privacy
-    points = [(played.number, played.epsilon) for played in facts.rounds if played.epsilon is not None]
+    points = [(finished.number, finished.epsilon) for finished in facts.rounds if finished.epsilon is not None]
     if settings is None or not points:
         return None
     number, epsilon = points[-1]

@@ -101,10 +101,10 @@ def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord,
 
 
 def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: int) -> _ReadRound | None:
-    played = history.closed(record.run_id, number)
-    if played is None:
+    finished = history.closed(record.run_id, number)
+    if finished is None:
         return None
-    closed, cohort = played.closed, history.cohort(record.run_id, number)
+    closed, cohort = finished.closed, history.cohort(record.run_id, number)
     sealed = find_record(stores.runs, keys.sealed_round(record.run_id, number), SealedRound)
     accepted = {entry.client for entry in closed.updates}
     receipts = {
@@ -117,8 +117,8 @@ def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: 
         refused=closed.refused,
         examples=closed.examples,
         train_loss=closed.train_loss,
-        metrics=played.metrics,
-        spread=played.spread,
+        metrics=finished.metrics,
+        spread=finished.spread,
         client_rate=client_rate(record, cohort),
         server_rate=server_rate(record, cohort),
         tiles=len(sealed.tiles) if sealed else 1,
@@ -128,8 +128,8 @@ def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: 
         started_at=closed.started_at,
         sealed_at=sealed.sealed_at if sealed else None,
         closed_at=closed.closed_at,
-        evaluated_at=played.evaluated_at,
-        seconds=played.seconds,
+        evaluated_at=finished.evaluated_at,
+        seconds=finished.seconds,
         epsilon=None if closed.privacy is None else closed.privacy.epsilon,
     )
     return _ReadRound(facts, cohort, closed, receipts)

@@ -31,7 +31,7 @@ from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.schedules import server_rate
 from edgetrain.federated.strategies import get_strategy, state_names
 from edgetrain.rounds.masked_rounds import fetch_masks, without_masks
-from edgetrain.rounds.private_round import Seeds, given_away, noise_of, secret_of, weight_of
+from edgetrain.rounds.private_round import Seeds, noise_of, privacy_spent, secret_of, weight_of
 from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged, require_quorum
 from edgetrain.stores.base import ObjectWriter, open_verified, read_digested, read_record, write_record
 from edgetrain.stores.run_history import read_run_record
@@ -89,7 +89,7 @@ def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, cloc
         next=following,
         closed_at=clock(),
         state=state,
-        privacy=given_away(run, cohort, results, secret),
+        privacy=privacy_spent(run, cohort, results, secret),
         previous_sha256=previous,
         cohort_sha256=cohort_sha256,
         sealed_sha256=sealed_sha256,

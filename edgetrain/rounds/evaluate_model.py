@@ -47,7 +47,7 @@ def evaluate_model(
     *,
     clock: Clock = time.time,
 ) -> RunPosition:
-    """Write the round's metrics, once. The reply has the next round, and whether a new execution plays it.
+    """Write the round's metrics, once. The reply has the next round, and whether a new execution runs it.
 
     A client's test data are read in the client's own session.
 

@@ -16,7 +16,7 @@ CAUSE_CHARACTERS = 2000
 def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
     """Return the error and the cause with which the execution should end.
 
-    The run's row is changed only if this execution plays the run: an execution that was refused
+    The run's row is changed only if this execution runs the run: an execution that was refused
     because its input differs must not fail another execution's run.
     """
     failure = failure_of(request.error, request.cause)
@@ -37,7 +37,7 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
 
 
 def run_id_of(execution_arn: str, given: Any) -> str:
-    """Return the id of the run that an execution with this input would play, whether or not the run exists."""
+    """Return the id of the run that an execution with this input would belong to, whether or not the run exists."""
     named = given.get("run_id") if isinstance(given, dict) else None
     return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))
 

@@ -74,7 +74,7 @@ class Counted(Protocol):
     def unclipped(self) -> int | None: ...
 
 
-def given_away(run: RunRecord, cohort: Cohort, tiles: Iterable[Counted], secret: bytes) -> SpentPrivacy | None:
+def privacy_spent(run: RunRecord, cohort: Cohort, tiles: Iterable[Counted], secret: bytes) -> SpentPrivacy | None:
     """Return the privacy part of the round's record, or None if the run is not private."""
     settings, privacy = run.input.privacy, cohort.privacy
     if settings is None or privacy is None:

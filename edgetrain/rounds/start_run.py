@@ -36,7 +36,7 @@ from edgetrain.stores.strategy_code import read_strategy_code
 
 
 def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = time.time) -> RunPosition:
-    """Create the run, resume it if its `run_id` exists, or play the part that was handed over.
+    """Create the run, resume it if its `run_id` exists, or continue with the part that was handed over.
 
     Raises:
         InvalidRunInput: the message names the field and what was expected.
@@ -65,7 +65,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     row = stores.ledger.create_run(_row(record))
     if not _is_complete(row, given.rounds):
         _check_budget(stores, record.input)
-    row = stores.ledger.change_run(run_id, lambda row: _played_by(request.execution_arn, given.rounds, row))
+    row = stores.ledger.change_run(run_id, lambda row: _taken_over_by(request.execution_arn, given.rounds, row))
     return position(stores, record, row)
 
 
@@ -256,8 +256,8 @@ def _with_moments(body: bytes, exchanged: TaskSpec) -> bytes:
     return first_global_model(body, exchanged)
 
 
-def _played_by(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
-    """Return the row of a run that this execution plays from now on, until `rounds` or its previous number of rounds are done.
+def _taken_over_by(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
+    """Return the row of a run that this execution runs from now on, until `rounds` or its previous number of rounds are done.
 
     A completed run stays unchanged, unless it gets more rounds. It also stays unchanged if this execution has already recorded its end,
     or lost the run to another execution: then this is a late or repeated request, and nothing would record the run's end again.

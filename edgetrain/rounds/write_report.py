@@ -15,7 +15,7 @@ HTML = "text/html; charset=utf-8"
 def write_report(stores: RoundStores, request: WriteReportRequest) -> WrittenReport:
     """Write the report, once for each execution that ends: a run that failed and was resumed has two.
 
-    No report is written for an execution that was refused before the run existed, or that does not play the run it names.
+    No report is written for an execution that was refused before the run existed, or that does not own the run it names.
     """
     run_id = run_id_of(request.execution_arn, request.input)
     try:

@@ -209,7 +209,7 @@ class TrainingProgram:
         if settings.clip_norm is not None:
             clip(learned, scale * settings.clip_norm)
         if adam is not None:
-            adam.turn(learned, learning_rate)
+            adam.step(learned, learning_rate)
         for i, total in enumerate(sums):
             w = self._engine.weight(i)
             np.subtract(w, total, out=w)

@@ -118,7 +118,7 @@ class Adam:
     def _correction(self) -> float:
         return 1 - BETA_2 ** (self._earlier + self._steps)
 
-    def turn(self, gradients: Sequence[Float32], learning_rate: float) -> None:
+    def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
         """Convert gradients into steps, in place; the tensors must have the same order each time."""
         self._steps += 1
         rate = np.float32(learning_rate * sqrt(self._correction) / (1 - BETA_1**self._steps))

@@ -85,9 +85,9 @@ class RunWatcher:
 
     def _read_done(self, record: RunRecord) -> None:
         """Read the rounds that were evaluated since the last call."""
-        while (played := self._history.evaluated(record.run_id, len(self._done) + 1)) is not None:
-            cohort = self._history.cohort(record.run_id, played.closed.round)
-            self._done.append(round_document(record, cohort, played))
+        while (finished := self._history.evaluated(record.run_id, len(self._done) + 1)) is not None:
+            cohort = self._history.cohort(record.run_id, finished.closed.round)
+            self._done.append(round_document(record, cohort, finished))
 
 
 def follow_run(

@@ -104,8 +104,8 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
     expected = forecast(rounds or [UNRECORDED], work)
     code = read_strategy_code(federation.models, wanted.strategy)
     arrays = len(state_names(get_strategy(wanted.strategy, code=code)))
-    played = _rounds(wanted, work, expected, arrays)
-    lines = lines_of(played, wanted, a_model)
+    rounds_of_plan = _rounds(wanted, work, expected, arrays)
+    lines = lines_of(rounds_of_plan, wanted, a_model)
     return PlanDocument(
         task=wanted.task,
         rounds=wanted.rounds,
@@ -113,7 +113,7 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
         seconds=round(wanted.rounds * expected.seconds, 1),
         seconds_per_round=round(expected.seconds, 2),
         update_bytes=wanted.rounds * work.update_bytes,
-        kept_bytes=kept_bytes(played, a_model),
+        kept_bytes=kept_bytes(rounds_of_plan, a_model),
         dollars=round(sum(line.dollars for line in lines), 6),
         prices_of=prices.DATE,
         recorded_runs=tuple(run.run.run_id for run in recorded),

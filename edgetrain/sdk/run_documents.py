@@ -1,4 +1,4 @@
-"""JSON documents about federated runs: what was played, planned, verified and reported."""
+"""JSON documents about federated runs: what was run, planned, verified and reported."""
 
 from typing import Literal
 

@@ -19,7 +19,7 @@ from edgetrain.sdk.run_documents import (
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.current_task import find_index
 from edgetrain.stores.run_history import (
-    PlayedRound,
+    FinishedRound,
     RunHistory,
     RunState,
     find_row,
@@ -105,8 +105,8 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
     spec = find_record(federation.models, keys.program_file(record.task, record.program_id, keys.SPEC_FILE), TaskSpec)
 
     def read_round(number: int) -> RoundDocument | None:
-        played = history.closed(run_id, number)
-        return None if played is None else round_document(record, history.cohort(run_id, number), played)
+        finished = history.closed(run_id, number)
+        return None if finished is None else round_document(record, history.cohort(run_id, number), finished)
 
     return RunDocument(
         run_id=run_id,
@@ -127,15 +127,15 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
     )
 
 
-def round_document(run: RunRecord, cohort: Cohort, played: PlayedRound) -> RoundDocument:
+def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> RoundDocument:
     """Return the document of a closed round."""
-    closed = played.closed
+    closed = finished.closed
     return RoundDocument(
         round=closed.round,
-        metrics=dict(played.metrics),
-        client_metrics=dict(played.spread),
-        accuracy=played.metrics.get("accuracy"),
-        loss=played.metrics.get("loss"),
+        metrics=dict(finished.metrics),
+        client_metrics=dict(finished.spread),
+        accuracy=finished.metrics.get("accuracy"),
+        loss=finished.metrics.get("loss"),
         train_loss=closed.train_loss,
         examples=closed.examples,
         global_key=closed.base.key,
@@ -151,7 +151,7 @@ def round_document(run: RunRecord, cohort: Cohort, played: PlayedRound) -> Round
             RefusedDocument(client=refusal.client, error=refusal.error, message=refusal.message, kind=refusal.kind)
             for refusal in closed.refused
         ),
-        seconds=round(played.seconds, 3),
+        seconds=round(finished.seconds, 3),
         epsilon=None if closed.privacy is None else closed.privacy.epsilon,
     )
 

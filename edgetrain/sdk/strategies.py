@@ -36,7 +36,7 @@ def find_own_strategy(name: str | None) -> Path | None:
     return None
 
 
-def bring_strategy(models: ObjectStore, file: Path, run_input: dict[str, Any]) -> None:
+def upload_strategy(models: ObjectStore, file: Path, run_input: dict[str, Any]) -> None:
     """Check the strategy in a file, store its source code, and add it to a run's input with all its settings.
 
     The input's `strategy` can have the fields of all strategies, and `settings`.

@@ -16,7 +16,7 @@ from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.sources import digest_of, read_sources
 
 
-def bring_up_to_date(
+def update_program(
     federation: Federation, task: Task, name: str, progress: Callable[[str], None], *, for_job: bool = False
 ) -> None:
     """Rebuild the task's program if its file has changed, so that a new run trains the current version.

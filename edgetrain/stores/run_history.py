@@ -85,7 +85,7 @@ def read_run_record(runs: ObjectStore, run_id: str) -> RunRecord:
 
 
 @dataclass(frozen=True)
-class PlayedRound:
+class FinishedRound:
     """A closed round. Until its model is evaluated, `evaluated_at` is None and there are no metrics."""
 
     closed: ClosedRound
@@ -135,20 +135,20 @@ class RunHistory:
         self._runs, self._ledger, self._tickets = runs, ledger, tickets
         self._drawn = lru_cache(DRAWN_ROUNDS)(self._read_drawn)
 
-    def evaluated(self, run_id: str, number: int) -> PlayedRound | None:
+    def evaluated(self, run_id: str, number: int) -> FinishedRound | None:
         """Return a round whose model is evaluated, or None. Its record never changes."""
         record = find_record(self._runs, keys.evaluated_round(run_id, number), EvaluatedRound)
         if record is None:
             return None
-        return PlayedRound(record.closed, record.metrics, record.spread, record.evaluated_at)
+        return FinishedRound(record.closed, record.metrics, record.spread, record.evaluated_at)
 
-    def closed(self, run_id: str, number: int) -> PlayedRound | None:
+    def closed(self, run_id: str, number: int) -> FinishedRound | None:
         """Return a closed round, evaluated or not, or None."""
-        played = self.evaluated(run_id, number)
-        if played is not None:
-            return played
+        finished = self.evaluated(run_id, number)
+        if finished is not None:
+            return finished
         closed = find_record(self._runs, keys.closed_round(run_id, number), ClosedRound)
-        return None if closed is None else PlayedRound(closed)
+        return None if closed is None else FinishedRound(closed)
 
     def cohort(self, run_id: str, number: int) -> Cohort:
         """Read `cohort.json`. Raises `ObjectNotFound` if there is none."""

@@ -22,7 +22,7 @@ from edgetrain.stores.ledger import Ledger
 from edgetrain.stores.run_history import find_row, not_found, settled
 
 
-class PlayedRuns(Protocol):
+class RunAccess(Protocol):
     """The runs' records and rows, and their executions."""
 
     @property
@@ -47,7 +47,7 @@ class StartedRun:
     how: Literal["started", "attached", "complete"] = "started"
 
 
-def start_or_resume(played: PlayedRuns, run_input: Mapping[str, Any], *, now: datetime | None = None) -> StartedRun:
+def start_or_resume(played: RunAccess, run_input: Mapping[str, Any], *, now: datetime | None = None) -> StartedRun:
     """Start a run with this input, in the form that a person would type; if a run with its `run_id` exists, resume it.
 
     Raises:
@@ -68,63 +68,63 @@ def start_or_resume(played: PlayedRuns, run_input: Mapping[str, Any], *, now: da
         parse_input(dict(run_input))
         return _start(played, parsed, document, after=None)
     check_resumable(f"run {run_id!r}", record.input, parsed.fitted_to(record.clients, record.defaults))
-    return _go_on(played, parsed, document)
+    return _resume(played, parsed, document)
 
 
 #: The former name, which people's copies of `notebooks/federated.ipynb` use.
 start_run = start_or_resume
 
 
-def resume_run(played: PlayedRuns, run_id: str, rounds: int | None = None) -> StartedRun:
+def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> StartedRun:
     """Continue after the run's last finished step with the input in its record, until `rounds` rounds are done in total.
 
     Raises:
         RunNotFound: there is no such run.
         UsageError: it has as many rounds already.
     """
-    record = find_record(played.runs, keys.run_record(run_id), RunRecord) if keys.is_id(run_id) else None
+    record = find_record(access.runs, keys.run_record(run_id), RunRecord) if keys.is_id(run_id) else None
     if record is None:
         raise not_found(run_id)
     recorded = record.input
     if rounds is not None:
-        row = find_row(played.ledger, run_id)
+        row = find_row(access.ledger, run_id)
         has = recorded.rounds if row is None else row.rounds
         if rounds <= has:
             raise UsageError(f"run {run_id!r} has {has} rounds: expected a larger total")
         recorded = recorded.model_copy(update={"rounds": rounds})
     # Without fields that the record lacks: functions deployed by an earlier version would refuse them.
-    return _go_on(played, recorded, recorded.model_dump_json(exclude_unset=True))
+    return _resume(access, recorded, recorded.model_dump_json(exclude_unset=True))
 
 
-def _go_on(played: PlayedRuns, wanted: RunInput, document: str) -> StartedRun:
+def _resume(access: RunAccess, wanted: RunInput, document: str) -> StartedRun:
     run_id = str(wanted.run_id)
-    row = find_row(played.ledger, run_id)
+    row = find_row(access.ledger, run_id)
     if row is None:  # it was stopped after its record and before its row was written
-        return _start(played, wanted, document, after=None)
-    state = settled(played.ledger, played.executions.describe, row)
+        return _start(access, wanted, document, after=None)
+    state = settled(access.ledger, access.executions.describe, row)
     if state.status == "SUCCEEDED" and wanted.rounds <= row.rounds:
         return StartedRun(run_id, row.execution_arn, "complete")
-    if state.status == "RUNNING" and played.executions.describe(row.execution_arn) is not None:
+    if state.status == "RUNNING" and access.executions.describe(row.execution_arn) is not None:
         if wanted.rounds > row.rounds:
             raise RunInputDiffers(
                 f"run {run_id!r} is running: rounds was {row.rounds}, now {wanted.rounds}: expected the same number until the run has ended"
             )
         return StartedRun(run_id, row.execution_arn, "attached")
-    return _start(played, wanted, document, after=row.execution_arn)
+    return _start(access, wanted, document, after=row.execution_arn)
 
 
-def _start(played: PlayedRuns, wanted: RunInput, document: str, *, after: str | None) -> StartedRun:
+def _start(access: RunAccess, wanted: RunInput, document: str, *, after: str | None) -> StartedRun:
     """Start the next execution of the run, or return the one that another caller has started meanwhile."""
     run_id = str(wanted.run_id)
     for number in itertools.count(_number_after(run_id, after)):
         name = run_id if number == 1 else f"{run_id}.{number}"
-        arn = played.executions.start(name, document)
+        arn = access.executions.start(name, document)
         if arn is not None:
             return StartedRun(run_id, arn)
-        running = played.executions.named(name)
+        running = access.executions.named(name)
         running_input = None if running is None or running.status != "RUNNING" else _input_of(running, name)
         if running is not None and running_input is not None and running_input.run_id == run_id:
-            record = find_record(played.runs, keys.run_record(run_id), RunRecord)
+            record = find_record(access.runs, keys.run_record(run_id), RunRecord)
             fitted = (None, None) if record is None else (record.clients, record.defaults)
             check_same(f"run {run_id!r}", running_input.fitted_to(*fitted), wanted.fitted_to(*fitted))
             return StartedRun(run_id, running.arn, "attached")

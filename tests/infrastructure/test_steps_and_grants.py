@@ -256,10 +256,10 @@ def make_cloud() -> None:
 
 def play(watched: Watched) -> None:
     twice(watched, "StartRun", lambda: watched.start(**GIVEN))
-    play_round(watched, 1)
+    execute_round(watched, 1)
     with watched.calls.of("StartRun"):
         watched.start(**GIVEN)  # the resumed run reads the last round's metrics
-    play_round(watched, 2)
+    execute_round(watched, 2)
     twice(watched, "PublishModel", watched.publish)
     begin_with_a_version(watched)
     begin_in_private(watched)
@@ -309,7 +309,7 @@ GIVEN: dict[str, Any] = {
 }
 
 
-def play_round(watched: Watched, number: int) -> None:
+def execute_round(watched: Watched, number: int) -> None:
     twice(watched, "SelectClients", lambda: watched.select(number))
     twice(watched, "InviteDevices", lambda: watched.invite(watched.waiting, number))
     contribute(watched)

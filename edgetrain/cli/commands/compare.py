@@ -9,7 +9,7 @@ from edgetrain.cli import console
 from edgetrain.cli.cloud import federation
 from edgetrain.cli.following import watch_to_success
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
-from edgetrain.cli.own_tasks import see_changes
+from edgetrain.cli.own_tasks import check_changes
 from edgetrain.errors import Interrupted, UsageError
 
 if TYPE_CHECKING:
@@ -99,8 +99,8 @@ def compare(
     run_input = {"rounds": rounds, "clients_per_round": clients_per_round, "strategy.name": strategy, "seed": seed}
     deployed = federation(cloud, data_dir)
     if run is None:
-        see_changes(deployed, task, run_input)
-    run_id = play(deployed, name, run_input) if run is None else checked(deployed, name, run, run_input)
+        check_changes(deployed, task, run_input)
+    run_id = run_federation(deployed, name, run_input) if run is None else checked(deployed, name, run, run_input)
     with console.counting("Training centrally") as counted:
         document = compare_run(
             deployed, run_id, settings, lambda _way, done, total: counted(round(100 * done), round(100 * total))
@@ -114,7 +114,7 @@ def compare(
         console.note(f"The plot, the table and all figures are in {folder}/.")
 
 
-def play(deployed: "Federation", task: str, run_input: dict[str, Any]) -> str:
+def run_federation(deployed: "Federation", task: str, run_input: dict[str, Any]) -> str:
     """Start a run, wait until it succeeds, and return its id.
 
     Raises:

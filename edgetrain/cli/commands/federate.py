@@ -8,7 +8,7 @@ from edgetrain.cli import console
 from edgetrain.cli.cloud import federation
 from edgetrain.cli.following import follow_to_the_end
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
-from edgetrain.cli.own_tasks import see_changes
+from edgetrain.cli.own_tasks import check_changes
 from edgetrain.cli.run_options import (
     BaseVersion,
     BatchSize,
@@ -88,7 +88,7 @@ def federate(
 
     Ctrl-C stops following; the run continues. To train a task of your own with the latest changes, give its file as --task.
     """
-    from edgetrain.sdk.strategies import bring_strategy, find_own_strategy
+    from edgetrain.sdk.strategies import find_own_strategy, upload_strategy
     from edgetrain.tasks.registry import name_of
 
     own = find_own_strategy(strategy)
@@ -131,8 +131,8 @@ def federate(
 
     deployed = federation(cloud, data_dir, task or run_input["task"])
     if own is not None:
-        bring_strategy(deployed.models, own, run_input)
-    see_changes(deployed, task or run_input["task"], run_input)
+        upload_strategy(deployed.models, own, run_input)
+    check_changes(deployed, task or run_input["task"], run_input)
     if devices is not None and clients_per_round is None and run_input["cohort"]["lambda"] == CLIENTS:
         run_input["cohort"]["lambda"] = min(CLIENTS, count_clients(deployed, run_input) or CLIENTS)
     started = start_or_resume(deployed, run_input)

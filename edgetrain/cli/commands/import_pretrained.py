@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, federation, pause_between_looks
+from edgetrain.cli.cloud import connection, federation, poll_interval
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import NotDeployed
 
@@ -91,9 +91,7 @@ def _promote(deployed: "Federation", document: "PretrainedDocument", cloud: Clou
     connected = connection(cloud, data_dir)
     promotions = Promotions(connected.client("s3"), deployed.outputs.models_bucket, connected.client("sagemaker"))
     manifest = find_model(deployed, task, document.version)
-    serving.promote(
-        promotions, endpoint, manifest, deployed.models, pause_between_looks(deployed.is_local), console.note
-    )
+    serving.promote(promotions, endpoint, manifest, deployed.models, poll_interval(deployed.is_local), console.note)
     return endpoint
 
 

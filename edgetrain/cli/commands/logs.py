@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, pause_between_looks
+from edgetrain.cli.cloud import connection, poll_interval
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import UsageError
 
@@ -43,7 +43,7 @@ def logs(
         console.emit(LogsDocument(lines=tuple(reader.read())))
         return
     try:
-        for line in follow_logs(reader, interval=pause_between_looks(connected.is_local)) if follow else reader.read():
+        for line in follow_logs(reader, interval=poll_interval(connected.is_local)) if follow else reader.read():
             _print(line, named=len(groups) > 1)
     except KeyboardInterrupt:
         if not follow:

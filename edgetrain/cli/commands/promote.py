@@ -5,7 +5,7 @@ from typing import Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, federation, pause_between_looks
+from edgetrain.cli.cloud import connection, federation, poll_interval
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument, VersionOption
 from edgetrain.errors import NotDeployed, UsageError
 
@@ -44,7 +44,7 @@ def promote(
         bucket=deployed.outputs.models_bucket,
         sagemaker=connected.client("sagemaker"),
     )
-    pause = pause_between_looks(connected.is_local)
+    pause = poll_interval(connected.is_local)
     done = serving.promote(promotions, endpoint, manifest, deployed.models, pause, console.note)
     if as_json:
         console.emit(

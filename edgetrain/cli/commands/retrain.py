@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from edgetrain.cli.commands.train import TuneBackbone, play
+from edgetrain.cli.commands.train import TuneBackbone, start_and_follow
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
 
 
@@ -28,4 +28,6 @@ def retrain(
 ) -> None:
     """Train on the imported data and all accepted feedback, and promote the model if it scores well enough."""
     training_input = {"task": task, "min_feedback": least, "epochs": epochs, "base_version": base_version}
-    play(training_input | {"tune_backbone": tune_backbone or None}, cloud, data_dir, detach=detach, as_json=as_json)
+    start_and_follow(
+        training_input | {"tune_backbone": tune_backbone or None}, cloud, data_dir, detach=detach, as_json=as_json
+    )

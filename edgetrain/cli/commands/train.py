@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from edgetrain.cli import console, scores
-from edgetrain.cli.cloud import check_task, connection, federation, pause_between_looks
+from edgetrain.cli.cloud import check_task, connection, federation, poll_interval
 from edgetrain.cli.data_options import DataOptions, flag, with_data_options
 from edgetrain.cli.numbers import share
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
@@ -147,10 +147,10 @@ def train(
         )
     if out is not None:
         raise UsageError("--out requires --local: use `edgetrain models download` for models trained on SageMaker")
-    play({"task": task, **settings, **in_the_cloud}, cloud, data_dir, detach=detach, as_json=as_json)
+    start_and_follow({"task": task, **settings, **in_the_cloud}, cloud, data_dir, detach=detach, as_json=as_json)
 
 
-def play(
+def start_and_follow(
     training_input: dict[str, Any], cloud: CloudName, data_dir: Path | None, *, detach: bool, as_json: bool
 ) -> None:
     """Start a central training with this input (None: the default) and follow it."""
@@ -172,7 +172,7 @@ def play(
     try:
         with console.counting("epochs") as done:
             epochs = 0
-            for line in follow(trainings, started, pause_between_looks(connected.is_local)):
+            for line in follow(trainings, started, poll_interval(connected.is_local)):
                 console.note(line)
                 epochs = (
                     epochs or read_training(trainings, started.training_id).input.epochs

@@ -68,13 +68,13 @@ def demo_edge(
     out.mkdir(parents=True, exist_ok=True)
     try:
         with signals_interrupt():
-            play(out.absolute(), host, stays=sys.stdout.isatty() if stay is None else stay)
+            demonstrate(out.absolute(), host, stays=sys.stdout.isatty() if stay is None else stay)
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
     console.result(NEXT)
 
 
-def play(out: Path, host: str | None, *, stays: bool) -> None:
+def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
     """Run all steps and write the screenshots to `out`. All processes end with it, also after an error."""
     from edgetrain.contracts.run_input import ADMINS
     from edgetrain.sdk.client_tests import hold_out

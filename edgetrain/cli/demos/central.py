@@ -26,12 +26,12 @@ def demo_central(
 
     Starts a separate embedded cloud. Does not affect a cloud that is already running.
     """
-    from edgetrain.cli.demos.loop.stages import play
+    from edgetrain.cli.demos.loop.stages import demonstrate
 
     out.mkdir(parents=True, exist_ok=True)
     try:
         with signals_interrupt():
-            document = play(out.absolute(), scenes, epochs, batch_size)
+            document = demonstrate(out.absolute(), scenes, epochs, batch_size)
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
     if as_json:

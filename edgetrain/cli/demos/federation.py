@@ -55,7 +55,7 @@ def demo(
     out.mkdir(parents=True, exist_ok=True)
     try:
         with signals_interrupt():
-            imported, reference, run = play(out.absolute())
+            imported, reference, run = demonstrate(out.absolute())
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
     accuracy = run.rounds[-1].accuracy or 0.0
@@ -77,7 +77,7 @@ def demo(
     say(NEXT)
 
 
-def play(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]":
+def demonstrate(out: Path) -> "tuple[ImportDocument, TrainDocument, RunDocument]":
     """Run all steps and write the results to `out`. All processes end with it, also after an error."""
     from edgetrain.cli.demos.central_baseline import LOG, central_training
     from edgetrain.sdk.connection import Connection

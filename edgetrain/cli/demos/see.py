@@ -68,7 +68,7 @@ def demo_see(
     stays = sys.stdout.isatty() and not as_json if stay is None else stay
     try:
         with signals_interrupt():
-            seen = play(out.absolute(), stays=stays)
+            seen = demonstrate(out.absolute(), stays=stays)
     except KeyboardInterrupt as error:
         raise Interrupted("interrupted: the demo's cloud is stopped") from error
     missed = _missed(seen)
@@ -92,7 +92,7 @@ def _missed(seen: "SeenDocument") -> ThingNotFound | None:
     return ThingNotFound(f"the detector found {' and '.join(wrong)}") if wrong else None
 
 
-def play(out: Path, *, stays: bool) -> "SeenDocument":
+def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
     """Run all steps and write the results to `out`. All processes end with it, also after an error."""
     from edgetrain.sdk.connection import Connection
     from edgetrain.sdk.federation import connect_registry

@@ -105,7 +105,7 @@ def settings_of(strategy: OwnStrategy) -> dict[str, float]:
 
 
 def check_strategy(strategy: OwnStrategy) -> None:
-    """Play two rounds with a few parameters, as a whole and in two pieces, because large models are processed in pieces.
+    """Run two rounds with a few parameters, as a whole and in two pieces, because large models are processed in pieces.
 
     Raises:
         StrategyInvalid: it fails, or the pieces differ from the whole.

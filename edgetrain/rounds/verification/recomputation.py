@@ -25,9 +25,9 @@ from edgetrain.federated.strategies import Strategy, get_strategy, state_names
 from edgetrain.rounds.aggregate_tile import make_tile
 from edgetrain.rounds.close_round import counted, made_from
 from edgetrain.rounds.masked_rounds import without_masks
-from edgetrain.rounds.private_round import given_away, noise_of, weight_of
+from edgetrain.rounds.private_round import noise_of, privacy_spent, weight_of
 from edgetrain.rounds.verification.findings import Findings
-from edgetrain.rounds.verification.temporary_output import Made, byte_of, first_difference, place_of
+from edgetrain.rounds.verification.temporary_output import TemporaryOutput, byte_of, first_difference, place_of
 from edgetrain.stores.base import ObjectStore, sha256_of
 
 Pointer = ModelPointer | StatePointer
@@ -46,8 +46,8 @@ class Start:
 class Remade:
     """A round's recomputed model and state. `tiles` has the accepted and refused clients of the sums."""
 
-    model: Made = field(default_factory=Made)
-    state: dict[str, Made] = field(default_factory=dict)
+    model: TemporaryOutput = field(default_factory=TemporaryOutput)
+    state: dict[str, TemporaryOutput] = field(default_factory=dict)
     tiles: list["TileRefusals"] = field(default_factory=list)
 
     def close(self) -> None:
@@ -134,12 +134,12 @@ class Recomputation:
         """
         strategy = self.strategy(server_rate(self._run, cohort))
         with ExitStack() as partials, ExitStack() as undo:
-            made = Remade(state={name: Made() for name in state_names(strategy)})
+            made = Remade(state={name: TemporaryOutput() for name in state_names(strategy)})
             undo.callback(made.close)
-            sources: list[Made] = []
+            sources: list[TemporaryOutput] = []
             weight = 0
             for tile in sealed.tiles:
-                sources.append(Made())
+                sources.append(TemporaryOutput())
                 partials.callback(sources[-1].close)
                 summed = make_tile(self._store, self._run, cohort, sealed, tile, self._spec, sources[-1])
                 weight += summed.weight
@@ -178,7 +178,7 @@ class Recomputation:
         tiles = []
         for tile in sealed.tiles:
             key = keys.partial_sum(self._run.run_id, cohort.round, tile.index)
-            with closing(Made()) as made:
+            with closing(TemporaryOutput()) as made:
                 summed = make_tile(self._store, self._run, cohort, sealed, tile, self._spec, made)
                 tiles.append(_refusals(self._run, cohort, summed))
                 found = self._store.find(key)
@@ -194,7 +194,7 @@ class Recomputation:
 
     def compare_privacy(self, made: Remade, closed: ClosedRound, cohort: Cohort, secret: bytes) -> bool:
         """Return True if the record's privacy values follow from the round. A difference is a finding."""
-        expected = given_away(self._run, cohort, made.tiles, secret)
+        expected = privacy_spent(self._run, cohort, made.tiles, secret)
         if closed.privacy != expected:
             key = keys.closed_round(self._run.run_id, closed.round)
             self._findings.add("differs", key, f"{key}: privacy is {closed.privacy}: {expected} was recomputed")
@@ -245,7 +245,7 @@ class Recomputation:
                 says = f"{key}: {name} is {claimed}: {value} was recomputed"
             self._findings.add("differs", key, says, client=client)
 
-    def _compare_bytes(self, made: Made, key: str, pointer: Pointer | None, *, width: int) -> bool:
+    def _compare_bytes(self, made: TemporaryOutput, key: str, pointer: Pointer | None, *, width: int) -> bool:
         """Compare `made` with the object under `key` and with its record. Returns True if it equals one of the two."""
         record = keys.closed_round(self._run.run_id, self._findings.round or 0)
         sha256 = made.sha256()

@@ -17,7 +17,7 @@ from edgetrain.stores.base import sha256_of
 PIECE: Final = 4 * limits.MIB
 
 
-class Made:
+class TemporaryOutput:
     """A file that is written in order, and then read by ranges. It is on disk, because a model or a sum may not fit in memory."""
 
     def __init__(self) -> None:

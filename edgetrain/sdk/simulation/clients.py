@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from edgetrain.contracts import ClientBatch, Receipt, Refusal, SelectedCohort, TrainClientRequest
-from edgetrain.rounds.play import Train
+from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.stores.folder import FolderStore

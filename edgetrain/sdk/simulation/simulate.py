@@ -20,7 +20,7 @@ from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
 from edgetrain.reporting.page import report
 from edgetrain.reporting.reading import read_facts
-from edgetrain.rounds.play import play_run
+from edgetrain.rounds.run_loop import execute_run
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.sdk.data import Split
 from edgetrain.sdk.federation import Federation
@@ -30,9 +30,9 @@ from edgetrain.sdk.own_data import own_data
 from edgetrain.sdk.run_documents import RoundDocument, RunDocument
 from edgetrain.sdk.runs import read_run, round_document
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, training
-from edgetrain.sdk.strategies import bring_strategy, find_own_strategy
+from edgetrain.sdk.strategies import find_own_strategy, upload_strategy
 from edgetrain.stores.memory_ledger import MemoryLedger
-from edgetrain.stores.run_history import PlayedRound, RunHistory, read_run_record
+from edgetrain.stores.run_history import FinishedRound, RunHistory, read_run_record
 from edgetrain.support.p256 import new_key
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.building import load_or_build
@@ -108,7 +108,7 @@ def simulate(
         split = data or own_data(chosen, clients, alpha, seed)
         if own is not None:
             full_input["strategy"] = described
-            bring_strategy(federation.models, own, full_input)
+            upload_strategy(federation.models, own, full_input)
         imported = import_task(federation, chosen, split, seed=seed, model=model, progress=lambda _: None)
         with quiet():  # LiteRT prints a greeting
             PROGRAMS.get(stores, chosen.name, imported.program_id)
@@ -119,12 +119,12 @@ def simulate(
             if folder is None:  # otherwise they would fill the disk
                 cast("FolderStore", stores.runs).forget(keys.update(run_id, number, "x").rpartition("/")[0])
             if on_round is not None:
-                played_round = PlayedRound(played.closed, played.metrics, played.spread, played.evaluated_at)
+                finished_round = FinishedRound(played.closed, played.metrics, played.spread, played.evaluated_at)
                 record = read_run_record(stores.runs, run_id)
-                on_round(round_document(record, history.cohort(run_id, number), played_round))
+                on_round(round_document(record, history.cohort(run_id, number), finished_round))
 
         train = stack.enter_context(training(place, stores, processes))
-        published = play_run(stores, SharedStores(stores), PROGRAMS, run_id, full_input, train, evaluated)
+        published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, full_input, train, evaluated)
         weights = stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE))
         return Simulation(read_run(federation, run_id), decode(weights), report(read_facts(stores, run_id)))
 

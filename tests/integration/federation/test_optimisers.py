@@ -12,7 +12,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.sdk.run_documents import RunDocument, VerifiedRunDocument
-from edgetrain.sdk.strategies import bring_strategy
+from edgetrain.sdk.strategies import upload_strategy
 from tests.integration.federation.conftest import PATIENCE_SECONDS, Player
 from tests.session_cloud import PROJECT
 
@@ -159,7 +159,7 @@ def test_a_users_own_strategy_closes_the_rounds(player: Player, tmp_path: Path) 
     player.data(clients=6, seed=1)
     file, given = tmp_path / "halves.py", {"rounds": 2, "clients_per_round": 3, "strategy": {}}
     file.write_text(OWN_STRATEGY)
-    bring_strategy(player.federation.models, file, given)
+    upload_strategy(player.federation.models, file, given)
     assert player.play(run_id="own", **given).status == "SUCCEEDED"
     assert [[array.name for array in round_.state] for round_ in player.document("own").rounds] == [["last"], ["last"]]
     code, result = verify(player, "own")

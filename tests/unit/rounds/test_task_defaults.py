@@ -106,7 +106,7 @@ def test_adam_continues_from_its_roots_with_the_second_moments_that_it_had():
         if number == 4:
             after.continue_from(before.roots(), 4)
         for adam in (whole, before if number < 4 else after):
-            adam.turn([gradient.copy()], 0.1)
+            adam.step([gradient.copy()], 0.1)
     ages = 0.999 ** np.arange(6, -1, -1)
     np.testing.assert_allclose(after.roots()[0], np.sqrt(np.average(gradients**2, 0, ages)), rtol=1e-4)
     np.testing.assert_allclose(after.roots()[0], whole.roots()[0], rtol=1e-6)

@@ -84,7 +84,7 @@ def test_what_is_no_number_is_not_hidden_by_clipping() -> None:
 
 def test_adams_first_step_is_the_learning_rate_whatever_the_gradient() -> None:
     steps = [np.float32([1e-3, -20]), np.float32([[0.5]])]
-    Adam(step.shape for step in steps).turn(steps, 0.25)
+    Adam(step.shape for step in steps).step(steps, 0.25)
     np.testing.assert_allclose(np.concatenate([step.ravel() for step in steps]), [0.25, -0.25, 0.25], rtol=1e-3)
 
 
@@ -99,7 +99,7 @@ def test_adam_compared_with_keras() -> None:
         gradient = rng.normal(0.1, 3, w.shape).astype(np.float32)
         theirs.apply([gradient], [variable])
         step = gradient.copy()
-        ours.turn([step], 0.01)
+        ours.step([step], 0.01)
         w -= step
     np.testing.assert_allclose(w, variable.numpy(), rtol=1e-4, atol=1e-6)
 
@@ -137,7 +137,7 @@ def test_with_adam_a_step_is_made_of_the_clipped_gradient_of_the_whole_batch(net
         _, gradients = tensorflow_step(model, x[batch], y["y"][batch], np.ones(len(batch), np.float32))
         steps = [np.array(gradient) for gradient in gradients]
         clip(steps, 0.3)
-        adam.turn(steps, 0.01)
+        adam.step(steps, 0.01)
         for variable, step in zip(model.trainable_variables, steps, strict=True):
             variable.assign_sub(step)
     for name, array in variables.program_weights(model).items():

@@ -3,7 +3,7 @@
 import pytest
 
 from edgetrain.errors import StrategyInvalid
-from edgetrain.sdk.strategies import bring_strategy
+from edgetrain.sdk.strategies import upload_strategy
 from edgetrain.stores.folder import FolderStore
 from tests.unit.federated.test_own_strategies import MOMENTUM, WITHOUT_RATE
 
@@ -15,7 +15,7 @@ def bring(tmp_path):
     def brought(code, **typed):
         file, run_input = tmp_path / "mine.py", {"strategy": typed}
         file.write_text(code)
-        bring_strategy(FolderStore(tmp_path / "models"), file, run_input)
+        upload_strategy(FolderStore(tmp_path / "models"), file, run_input)
         return run_input["strategy"]
 
     return brought

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from edgetrain.cli.cloud import deploy_application, pause_between_looks
+from edgetrain.cli.cloud import deploy_application, poll_interval
 from edgetrain.cli.demos.federation import CLOUD, fresh_cloud
 from edgetrain.cli.demos.loop.device import TASK, Device
 from edgetrain.cli.demos.loop.night_scenes import is_wrong, score, sheet, sights
@@ -39,7 +39,7 @@ SHOWN: Final = 5
 MARGIN: Final = 0.05
 
 
-def play(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDocument:
+def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDocument:
     """Run all steps. All processes end with it, also after an error."""
     steps, machine = Steps(8), Device(out / NAME)
     settings = {"epochs": epochs, "batch_size": batch_size}
@@ -94,7 +94,7 @@ def _import(connection: Connection, scenes: int, say: Say) -> tuple[str, ...]:
 def _train(connection: Connection, training_input: dict[str, Any], say: Say) -> TrainingDocument:
     trainings = connect_trainings(connection)
     started = start_training(trainings, {"task": TASK, "margin": MARGIN, **training_input})
-    for line in follow(trainings, started, pause_between_looks(is_local=True)):
+    for line in follow(trainings, started, poll_interval(is_local=True)):
         say(line)
     document = ended(trainings, started)
     say(f"version {document.version}: {document.why}")

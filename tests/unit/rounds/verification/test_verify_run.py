@@ -438,7 +438,7 @@ def test_another_description_of_the_task(world: Federation) -> None:
 
 def test_the_first_difference_is_found_across_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(temporary_output, "PIECE", 4)
-    one, other = temporary_output.Made(), temporary_output.Made()
+    one, other = temporary_output.TemporaryOutput(), temporary_output.TemporaryOutput()
     one.write(bytes(range(11)))
     other.write(bytes(range(11)))
     assert temporary_output.first_difference(one, other) is None

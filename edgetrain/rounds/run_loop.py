@@ -36,7 +36,7 @@ from edgetrain.stores.base import read_record
 Train = Callable[[SelectedCohort, tuple[ClientBatch, ...]], None]
 
 
-def play_run(
+def execute_run(
     stores: RoundStores,
     sessions: ClientSessions,
     programs: Programs,
@@ -45,7 +45,7 @@ def play_run(
     train: Train,
     on_round: Callable[[EvaluatedRound], None],
 ) -> PublishedModel:
-    """Play a run with this input. `on_round` is called with each round after its model was evaluated."""
+    """Execute a run with this input. `on_round` is called with each round after its model was evaluated."""
     position = start_run(
         stores, StartRunRequest(execution_arn=run_id, execution_name=run_id, input={**run_input, "run_id": run_id})
     )
@@ -54,12 +54,12 @@ def play_run(
         this = RoundRequest(run_id=run_id, round=number)
         if position.is_private:
             reserve_privacy(stores, this)
-        position = play_round(stores, sessions, programs, this, train)
+        position = execute_round(stores, sessions, programs, this, train)
         on_round(read_record(stores.runs, keys.evaluated_round(run_id, number), EvaluatedRound))
     return publish_model(stores, PublishModelRequest(run_id=run_id))
 
 
-def play_round(
+def execute_round(
     stores: RoundStores, sessions: ClientSessions, programs: Programs, this: RoundRequest, train: Train
 ) -> RunPosition:
     """Select clients, train them, combine their updates into the next model, and measure it."""
