@@ -425,7 +425,7 @@ def test_train_locally_passes_on_data_and_settings(edgetrain_, trainer, tmp_path
 
 def test_train_in_a_cloud_gets_the_model_and_refuses_data_options(edgetrain_, monkeypatch):
     inputs = []
-    monkeypatch.setattr("edgetrain.cli.commands.train.play", lambda given, *_, **__: inputs.append(given))
+    monkeypatch.setattr("edgetrain.cli.commands.train.start_and_follow", lambda given, *_, **__: inputs.append(given))
     edgetrain_("train", "--task", "digits", "--model", "mlp")
     refused = edgetrain_("train", "--task", "detection", "--voc", "cells", "--test-share", "0.2")
     assert [given["model"] for given in inputs] == ["mlp"]

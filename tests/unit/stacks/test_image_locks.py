@@ -20,14 +20,15 @@ TRAINING = (
     *("edgetrain/*.py", "edgetrain/federated/**/*.py", "edgetrain/tasks/**/*.py", "edgetrain/runtime/**/*.py"),
     *("edgetrain/detection/**/*.py", "training_jobs/*.py"),
 )
-#: Only computes epsilon, and trains nothing.
-ACCOUNTING = ROOT / "edgetrain" / "federated" / "accounting.py"
+#: They compute epsilon and masks, which central training has no use for.
+FEDERATED = ROOT / "edgetrain" / "federated"
+NOT_CENTRAL = {FEDERATED / "privacy" / "accounting.py", *(FEDERATED / "masking").glob("*.py")}
 
 
 def imported(patterns: tuple[str, ...]) -> Iterator[tuple[str, str]]:
     """List (module, file) for every import outside the standard library, including this project's own modules."""
     for path in sorted(
-        {path for pattern in patterns for path in ROOT.glob(pattern) if path.suffix == ".py"} - {ACCOUNTING}
+        {path for pattern in patterns for path in ROOT.glob(pattern) if path.suffix == ".py"} - NOT_CENTRAL
     ):
         for node in ast.walk(ast.parse(path.read_text())):
             names = [alias.name for alias in node.names] if isinstance(node, ast.Import) else []
