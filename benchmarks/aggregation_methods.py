@@ -22,6 +22,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.federated.aggregation import UpdateRules
+
 Float = npt.NDArray[Any]
 #: The first parameters, for which every method's result is compared with a float64 average.
 COMPARED = 1 << 16
@@ -120,7 +122,7 @@ def _tile(paths: Sequence[Path], sink: Any) -> Any:
         aggregation.Update(path.name, n, FileSource(path))
         for path, n in zip(paths, examples_of(len(paths)), strict=True)
     ]
-    summed = aggregation.sum_updates(updates, specs, form, "examples", sink, add=fastest_sums())
+    summed = aggregation.sum_updates(updates, UpdateRules(specs, form), "examples", sink, add=fastest_sums())
     assert not summed.refused, summed.refused
     return form, summed.weight, specs
 

@@ -9,12 +9,12 @@ async function ours() {
   const worker = new Worker(given.worker);
   const file = { name: "", url: "", sha256: "", size: 0 };
   const settings = {
-    ...{ epochs: given.passes, steps: null, batchSize: given.batch, fullBatch: false, shuffle: true },
-    ...{ optimizer: "sgd", learningRate: given.rate, proximalMu: 0, clipNorm: null },
+    ...{ epochs: given.passes, steps: null, batch_size: given.batch, full_batch: false, shuffle: true },
+    ...{ optimizer: "sgd", learning_rate: given.rate, proximal_mu: 0, clip_norm: null },
   };
   const ticket = {
-    ...{ ticket: "", roundId: "", runId: "run", round: 1, client: "browser", seed: given.seed, settings },
-    ...{ program: file, spec: file, weights: file, maxAbsDelta: 1e9, maxExamples: 1e9, maxUpdateNorm: null },
+    ...{ ticket: "", round_id: "", run_id: "run", round: 1, client: "browser", seed: given.seed, settings },
+    ...{ program: file, spec: file, weights: file, number_format: { max_abs_delta: 1e9 }, max_examples: 1e9, max_update_norm: null },
   };
   const [program, spec, weights] = await Promise.all(["program.tflite", "task.json", "weights.safetensors"].map(bytes));
   const examples = { x: new Float32Array(x.buffer), y: new Float32Array(y.buffer) };

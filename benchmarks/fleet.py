@@ -41,9 +41,10 @@ from edgetrain.device.enrolling import join
 from edgetrain.device.http import UrllibHttp
 from edgetrain.device.identity import device_key
 from edgetrain.device.running import Pauses
-from edgetrain.device.training import RETRY_SECONDS, assignment_of
+from edgetrain.device.training import RETRY_SECONDS
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
+from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk import devices
 from edgetrain.sdk.connection import Connection

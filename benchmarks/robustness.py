@@ -37,7 +37,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex, EvaluatedRound, RoundRequest, StartRunRequest, StrategySettings, TensorSpec
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated import number_format
-from edgetrain.federated.aggregation import Update, sum_updates
+from edgetrain.federated.aggregation import Update, UpdateRules, sum_updates
 from edgetrain.federated.combining import combine_updates
 from edgetrain.federated.strategies import get_rule
 from edgetrain.federated.weights import encode
@@ -148,9 +148,9 @@ def measure_costs(rules: list[str]) -> Iterator[Cost]:
             sink, began = Bytes(bytearray()), time.process_time()
             with threadpool_limits(1):
                 if settings.is_robust:
-                    combine_updates(updates, specs, form, get_rule(settings), range(parameters), sink)
+                    combine_updates(updates, UpdateRules(specs, form), get_rule(settings), range(parameters), sink)
                 else:
-                    sum_updates(updates, specs, form, "examples", sink)
+                    sum_updates(updates, UpdateRules(specs, form), "examples", sink)
             yield Cost(rule, clients, parameters, time.process_time() - began)
 
 

@@ -27,6 +27,7 @@ from benchmarks.peers import PEERS, ROOT, python_of
 from edgetrain import limits
 from edgetrain.contracts import STRATEGY_DEFAULTS, StrategySettings, TensorSpec
 from edgetrain.federated import aggregation, number_format, weights
+from edgetrain.federated.aggregation import UpdateRules
 from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.strategies import get_strategy, state_names
 
@@ -83,7 +84,7 @@ def ours(settings: StrategySettings, work: dict[str, Float], *, with_flowers_rat
             aggregation.Update(f"c{i}", int(n), Bytes(bytearray(weights.encode({"w": delta}))))
             for i, (delta, n) in enumerate(zip(deltas, work["examples"], strict=True))
         ]
-        summed = aggregation.sum_updates(updates, specs, form, "examples", partial)
+        summed = aggregation.sum_updates(updates, UpdateRules(specs, form), "examples", partial)
         rate = flowers_rate(settings, number) if with_flowers_rates else None
         strategy = get_strategy(settings, rate)
         written = {name: Bytes(bytearray()) for name in state_names(strategy)}

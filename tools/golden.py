@@ -21,7 +21,7 @@ from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.detection.suppression import suppress
 from edgetrain.runtime.detector import Detector
 from edgetrain.tasks import objects
-from tools import golden_masks, golden_training
+from tools import golden_formats, golden_training
 
 SEED = 20
 PICTURES_MIN_SCORE = 0.3
@@ -67,7 +67,8 @@ def golden_vectors(folder: Path) -> dict[str, list[dict[str, Any]]]:
         "pictures": _pictures(sorted(folder.glob("*.png"))),
         "draws": golden_training.draws_cases(),
         "handwriting": golden_training.handwriting_cases(),
-        "masks": golden_masks.masks_cases(),
+        "masks": golden_formats.masks_cases(),
+        "int8": golden_formats.int8_cases(),
         "moments": golden_training.moments_cases(folder),
         "safetensors": golden_training.safetensors_cases(),
         "training": golden_training.training_cases(folder),

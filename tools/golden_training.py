@@ -14,13 +14,13 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.contracts import ClientSettings, TaskSpec
+from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.federated.bounds import norm_of
 from edgetrain.federated.number_format import choose
+from edgetrain.federated.protocol.assignment import Assignment, draws_of
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.steps import draws_of
-from edgetrain.runtime.updates import Assignment, make_update
+from edgetrain.runtime.updates import make_update
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.digits import Digits
@@ -160,7 +160,7 @@ def moments_cases(folder: Path) -> list[dict[str, Any]]:
     (seed, number, client), root = CLIENT, 0.0625
     tensors = program.spec.exchanged(settings).weights
     model = {tensor.name: np.full(tensor.shape, root, np.float32) for tensor in tensors} | base
-    assignment = Assignment("golden", number, client, "ab" * 32, settings, choose(1, 8.0, 1024), None, seed)
+    assignment = Assignment(golden_terms(number, settings, seed), client, "ab" * 32)
     update = make_update(program, model, x, {program.spec.y[0].name: labels}, assignment, deadline=math.inf)
     norms = {name: norm_of([part]) for name, part in weights.decode(update.body).items()}
     return [{"settings": settings.model_dump(), "root": root, "expected": norms}]
@@ -183,3 +183,17 @@ def _samples(delta: Mapping[str, npt.NDArray[np.float32]]) -> dict[str, list[flo
     return {
         name: part.ravel()[np.linspace(0, part.size - 1, SAMPLES).astype(int)].tolist() for name, part in delta.items()
     }
+
+
+def golden_terms(number: int, settings: ClientSettings, seed: int) -> RoundTerms:
+    """Return the terms of a round with a single client."""
+    return RoundTerms(
+        run_id="golden",
+        round=number,
+        task="golden",
+        settings=settings,
+        number_format=choose(1, 8.0, 1024),
+        max_examples=1024,
+        max_update_norm=None,
+        seed=seed,
+    )

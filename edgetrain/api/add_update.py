@@ -10,10 +10,8 @@ from edgetrain.api.http import NO_STORE, Request, Response, parameters, read_bod
 from edgetrain.api.refusals import code_of_update
 from edgetrain.contracts import OpenRound, Receipt, Refusal, TaskSpec, TicketRow, UpdateOffer, UpdateReply, Upload
 from edgetrain.errors import RequestRefused, UpdateOutOfBounds, UpdateRefused
-from edgetrain.federated import headers, weights
-from edgetrain.federated.aggregation import Update, check_update
-from edgetrain.federated.bounds import kept_by_clients
-from edgetrain.federated.masking.checks import read_masked_header
+from edgetrain.federated.aggregation import Update
+from edgetrain.federated.protocol.formats import rules_of, update_format_of
 from edgetrain.stores.base import StoredObject
 from edgetrain.stores.devices import DeviceStore
 
@@ -68,8 +66,7 @@ def _tell(rounds: Rounds, task: str, held: Held) -> None:
 
 
 def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
-    # A plain number has four bytes; a masked one has more, and a statistic is two of them.
-    most = opened.weights.size * (opened.number_format.masked_bytes or 2) // 2 + limits.UPDATE_HEADER_BYTES
+    most = update_format_of(opened).max_size(opened.weights.size)
     if offer.size > most:
         raise RequestRefused(
             f"the update has {offer.size} bytes: expected at most {most} for this model", code="update_too_large"
@@ -96,34 +93,11 @@ def _check(rounds: Rounds, held: Held, opened: OpenRound, offer: UpdateOffer, st
     Raises:
         RequestRefused: its code names the failed check.
     """
-    client = held.row.client
-    expected = weights.update_metadata(
-        run_id=held.run_id,
-        round_number=held.round,
-        client=client,
-        base_sha256=opened.weights.sha256,
-        num_examples=offer.num_examples,
-    )
     spec = TaskSpec.model_validate_json(rounds.models.get(opened.spec.key)).exchanged(opened.settings)
-    source, masked_bytes = (
-        rounds.runs.open(stored.key, version_id=stored.version_id, size=stored.size),
-        opened.number_format.masked_bytes,
-    )
+    source = rounds.runs.open(stored.key, version_id=stored.version_id, size=stored.size)
     try:
-        if masked_bytes is not None:
-            headers.check_metadata(
-                read_masked_header(source, spec, masked_bytes, client=client), expected, client=client
-            )
-            return
-        check_update(
-            Update(client, offer.num_examples, source),
-            spec.weights,
-            opened.number_format,
-            admit=lambda header, _: headers.check_metadata(header, expected, client=client),
-            max_norm=opened.max_update_norm,
-            statistics=spec.statistics,
-            kept=kept_by_clients(spec, opened.norm_statistics),
-        )
+        update = Update(held.row.client, offer.num_examples, source)
+        update_format_of(opened).check(update, rules_of(opened, spec, opened.weights.sha256))
     except UpdateRefused as error:
         refusal = Refusal.of(held.run_id, held.round, error, held.row.kind)
         rounds.tickets.change_ticket(held.run_id, held.round, offer.ticket, partial(_refused, held.row, refusal))

@@ -16,6 +16,7 @@ from edgetrain.api.ports import VersionStore
 from edgetrain.contracts import Availability, CheckIn, StoredFile, TaskFile, Ticket, TicketRow
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.invitations import is_invited, pause, ticket_id, waits_for
+from edgetrain.federated.protocol.features import EARLIER_FEATURES, required_features
 from edgetrain.stores.tickets import Opened, Openings
 
 #: Length of a browser's id. The browser creates it once and stores it with the drawings.
@@ -27,25 +28,29 @@ NEW_SECONDS: Final = 86_400
 def get_next_task(rounds: Rounds, request: Request) -> Response:
     """Return a ticket for an open round. A client that already has a ticket gets the same one again.
 
-    Without work the answer is 204 with `Retry-After`. `X-Waits-For` gives the reason if the client is not ready, or if the task has no
-    program: its name may be wrong, or its data may not be imported yet.
+    Without work the answer is 204 with `Retry-After`. `X-Waits-For` gives the reason if the client is not ready, lacks a feature, or if the
+    task has no program: its name may be wrong, or its data may not be imported yet.
 
     Raises:
         RequestRefused: a parameter is wrong, the client is suspended, or its owner has added too many browsers today.
     """
-    query = parameters(request, "task", "browser", *Availability.model_fields)
+    query = parameters(request, "task", "browser", "features", *Availability.model_fields)
     sender, task = sender_of(request), checked_task(query.get("task", ""))
     client, availability = _client(sender, query.get("browser")), _availability(query)
-    now = rounds.now()
+    features, now = _features(request, query), rounds.now()
     _check_in(rounds, task, sender, client, availability, now)
     openings, held, done = rounds.tickets.openings(task), waits_for(availability), False
-    for opened in sorted(openings.rounds, key=lambda opened: opened.round.opened_at) if held is None else ():
+    able = [opened for opened in openings.rounds if features.issuperset(required_features(opened.round))]
+    for opened in sorted(able, key=lambda opened: opened.round.opened_at) if held is None else ():
         ticket = _ticket(rounds, opened, sender, client, now)
         done = done or (ticket is not None and ticket.state != "GIVEN")
         # An aborted execution leaves its round open, but no longer waits for updates.
         if ticket is not None and ticket.state == "GIVEN" and rounds.waiting.beat(opened.round.task_token):
-            return Response(200, _ticket_of(rounds, opened, client, now), {"Cache-Control": NO_STORE})
-    reason = held or (None if openings.rounds or rounds.trains(task) else "program")
+            work = _ticket_of(rounds, opened, client, now, names_features="features" in query)
+            return Response(200, work, {"Cache-Control": NO_STORE})
+    reason: str | None = held or (None if openings.rounds or rounds.trains(task) else "program")
+    if reason is None and not able and any(now < opened.round.deadline for opened in openings.rounds):
+        reason = "upgrade"
     headers = {"Cache-Control": NO_STORE, "Retry-After": str(_pause(openings, now, done=done))}
     return Response(204, None, headers if reason is None else {**headers, "X-Waits-For": reason})
 
@@ -60,6 +65,13 @@ def _client(sender: Sender, browser: str | None) -> str:
             f"browser is {shown(browser or '')}: expected 16 to 64 letters and digits, generated once and stored"
         )
     return sender.client(browser or "")
+
+
+def _features(request: Request, query: dict[str, str]) -> frozenset[str]:
+    """Return the features that a client has. A web page that names none may be of the first version, which ignores unknown fields."""
+    if "features" in query:
+        return frozenset(name.strip() for name in query["features"].split(","))
+    return frozenset() if "origin" in request.headers else EARLIER_FEATURES
 
 
 def _availability(query: dict[str, str]) -> Availability:
@@ -125,26 +137,18 @@ def _ticket(rounds: Rounds, opened: Opened, sender: Sender, client: str, now: fl
     return issued
 
 
-def _ticket_of(rounds: Rounds, opened: Opened, client: str, now: float) -> Ticket:
+def _ticket_of(rounds: Rounds, opened: Opened, client: str, now: float, *, names_features: bool) -> Ticket:
+    """Return a ticket. Only a client that names its features knows the field `requires`."""
     row = opened.round
     return Ticket(
+        **row.terms(),
         ticket=ticket_id(row, client),
         round_id=round_id(row),
-        run_id=row.run_id,
-        round=row.round,
-        task=row.task,
         client=client,
         program=_file(rounds.models, row.program),
         spec=_file(rounds.models, row.spec),
         weights=_file(rounds.runs, row.weights),
-        settings=row.settings,
-        number_format=row.number_format,
-        max_examples=row.max_examples,
-        max_update_norm=row.max_update_norm,
-        norm_statistics=row.norm_statistics,
-        privacy=row.privacy,
-        masks=row.masks,
-        seed=row.seed,
+        requires=required_features(row) if names_features else (),
         deadline=datetime.fromtimestamp(row.deadline, UTC).isoformat(timespec="seconds"),
         seconds=row.deadline - now,
         heartbeat_seconds=limits.HEARTBEAT_SECONDS,

@@ -76,6 +76,11 @@ def _get_next_task(*, for_devices: bool) -> Json:
     )
     id_ = {"type": "string", "pattern": ID_PATTERN}
     named = {**query("task", id_, "The task to train"), "required": True, "example": "femnist-cnn"}
+    features = query(
+        "features",
+        {"type": "string"},
+        "The client's features, separated by commas (docs/protocol.md). It gets no ticket that requires another one",
+    )
     own = () if for_devices else ("too_many_browsers",)
     return {
         **_of("get_next_task", for_devices=for_devices),
@@ -83,7 +88,7 @@ def _get_next_task(*, for_devices: bool) -> Json:
         "description": (
             "A client keeps the same ticket until it has used it. If there is no work, the response says when to ask again."
         ),
-        "parameters": [named, *([] if for_devices else [{**browser, "required": True}]), *parameters],
+        "parameters": [named, *([] if for_devices else [{**browser, "required": True}]), *parameters, features],
         "responses": {
             "200": answer("A ticket with everything that training needs", Ticket),
             "204": {
@@ -91,7 +96,8 @@ def _get_next_task(*, for_devices: bool) -> Json:
                 "headers": {
                     "Retry-After": header("Seconds until the next request"),
                     "X-Waits-For": header(
-                        "The reason for no work: `power`, `network` or `idle`, or `program` if the task has no training program"
+                        "The reason for no work: `power`, `network` or `idle`; `upgrade` if the client lacks a feature; `program` if the "
+                        "task has no training program"
                     ),
                 },
             },

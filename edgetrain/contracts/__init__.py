@@ -97,6 +97,7 @@ from edgetrain.contracts.run_input import (
     RunInput,
     StrategySettings,
     Target,
+    UpdateFormatName,
 )
 from edgetrain.contracts.steps import (
     STARTED_BY,
@@ -138,6 +139,7 @@ from edgetrain.contracts.tasks import (
     TensorSpec,
     TrainingDefaults,
 )
+from edgetrain.contracts.terms import RoundTerms
 from edgetrain.contracts.tickets import (
     Availability,
     CheckIn,
@@ -252,6 +254,7 @@ __all__ = [
     "RoundNumber",
     "RoundPrivacy",
     "RoundRequest",
+    "RoundTerms",
     "RunDefaults",
     "RunFailure",
     "RunInput",
@@ -296,6 +299,7 @@ __all__ = [
     "TrainingRecord",
     "TrainingRequest",
     "UpdateEntry",
+    "UpdateFormatName",
     "UpdateOffer",
     "UpdateReply",
     "Upload",

@@ -45,6 +45,8 @@ STRATEGY_DEFAULTS: Final[dict[str, dict[str, float]]] = {
 ROBUST_RULES: Final = frozenset({"median", "trimmed_mean", "krum", "multi_krum", "bulyan", "geometric_median"})
 #: The name for users' own strategies, which define their own settings.
 OWN_STRATEGY: Final = "own"
+#: Encodings of an update without masks (`edgetrain.federated.protocol.formats`).
+UpdateFormatName = Literal["float32", "int8"]
 
 
 class StrategySettings(Contract):
@@ -225,6 +227,11 @@ class RunInput(Contract):
         exclude_if=lambda wanted: not wanted,
         description="Clients mask their updates, so that only their sum can be read (docs/secure_aggregation.md).",
     )
+    update_format: UpdateFormatName = Field(
+        default="float32",
+        exclude_if=lambda name: name == "float32",
+        description="`int8`: clients round their updates stochastically to one byte for each weight (docs/protocol.md).",
+    )
     privacy: PrivacySettings | None = Field(
         default=None,
         exclude_if=lambda privacy: privacy is None,
@@ -313,6 +320,15 @@ class RunInput(Contract):
             self, "strategy", self.strategy.model_copy(update={"weighting": "uniform"})
         )  # see above: the instance is frozen
         object.__setattr__(self, "norm_statistics", "local")
+        return self
+
+    @model_validator(mode="after")
+    def _may_be_rounded(self) -> Self:
+        wrong = f"update_format is {self.update_format!r}: expected float32, or nothing,"
+        if self.update_format != "float32" and self.secure_aggregation:
+            raise ValueError(f"{wrong} with secure_aggregation, whose masked numbers have their own format")
+        if self.update_format != "float32" and self.privacy is not None:
+            raise ValueError(f"{wrong} in a run with privacy, because rounding can make a clipped update longer")
         return self
 
     @model_validator(mode="after")

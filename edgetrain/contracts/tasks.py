@@ -43,7 +43,7 @@ class TensorSpec(Contract):
 
     name: str
     shape: tuple[int, ...]
-    dtype: Literal["float32", "int32", "int64", "uint8"] = "float32"
+    dtype: Literal["float32", "int32", "int64", "uint8", "int8"] = "float32"
 
     @property
     def size(self) -> int:

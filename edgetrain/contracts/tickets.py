@@ -4,11 +4,10 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
-from edgetrain.contracts.base import Contract, Identifier, RoundNumber, Sha256
-from edgetrain.contracts.masks import Masks
-from edgetrain.contracts.privacy import ClientPrivacy
-from edgetrain.contracts.records import ClientKind, NumberFormat, Receipt, Refusal
-from edgetrain.contracts.tasks import ClientSettings, NormStatistics, TensorSpec
+from edgetrain.contracts.base import Contract, Identifier, Sha256
+from edgetrain.contracts.records import ClientKind, Receipt, Refusal
+from edgetrain.contracts.tasks import TensorSpec
+from edgetrain.contracts.terms import RoundTerms
 
 #: 256 random bits, in base64url without padding.
 TicketId = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{43}$")]
@@ -61,42 +60,20 @@ class TaskFile(Contract):
     size: int = Field(ge=0)
 
 
-class Ticket(Contract):
+class Ticket(RoundTerms):
     """Work for one client in one round."""
 
     ticket: TicketId = Field(description="A secret between the client and the API.")
     round_id: str = Field(description="Id in the paths of `POST /rounds/{id}/...`.")
-    run_id: Identifier
-    round: RoundNumber
-    task: Identifier
     client: Identifier = Field(description="The client's id in this run.")
     program: TaskFile = Field(description="The training program: a .tflite file.")
     spec: TaskFile = Field(description="The program's task.json: shapes, order of the weights, labels.")
     weights: TaskFile = Field(description="The global model at the start of the round, in safetensors format.")
-    settings: ClientSettings
-    number_format: NumberFormat = Field(
-        description="Fixed-point format of the round. No number of an update may exceed `max_abs_delta` in magnitude."
+    requires: tuple[str, ...] = Field(
+        default=(),
+        exclude_if=lambda names: not names,
+        description="Features that this work requires, for a client that has named its own. Decline the ticket if one is unknown.",
     )
-    max_examples: int = Field(ge=1, description="Maximum number of examples to train on.")
-    max_update_norm: float | None = Field(
-        description="Maximum Euclidean norm of the update; null if there is no limit."
-    )
-    norm_statistics: NormStatistics = Field(
-        default="average",
-        exclude_if=lambda kept: kept == "average",
-        description="`local`: send zeros for the weights that the spec lists under `statistics`.",
-    )
-    privacy: ClientPrivacy | None = Field(
-        default=None,
-        exclude_if=lambda privacy: privacy is None,
-        description="Scale the update down to `clip_norm` if its norm is larger, add noise if `noise_multiplier` is set, and send no loss.",
-    )
-    masks: Masks | None = Field(
-        default=None,
-        exclude_if=lambda masks: masks is None,
-        description="With secure aggregation: the settings for masking the update (docs/secure_aggregation.md). Never send it unmasked.",
-    )
-    seed: int = Field(description="Seed for the order of the examples.")
     deadline: str = Field(description="Deadline for the update, in UTC (ISO 8601).")
     seconds: float = Field(description="Seconds until the deadline, for clients without an accurate clock.")
     heartbeat_seconds: int = Field(ge=1, description="Interval for reporting that training is in progress.")
@@ -115,7 +92,7 @@ class HeartbeatReply(Contract):
 
 
 class UpdateOffer(Contract):
-    """An update to send: the float32 difference w_k - g in safetensors format, with the global model's tensor names.
+    """An update to send: the difference w_k - g as safetensors, in the ticket's format.
 
     The request is sent twice: before and after the upload.
     """
@@ -171,15 +148,12 @@ class StoredFile(Contract):
     size: int
 
 
-class OpenRound(Contract):
+class OpenRound(RoundTerms):
     """The ledger's row of a round that devices may join. It has everything that a ticket contains, so that no other row is needed for it.
 
     The item also has two counters: the tickets `given`, at most `seats`, and the updates `received`, at most `goal`.
     """
 
-    run_id: Identifier
-    round: RoundNumber
-    task: Identifier
     #: The secret from which ticket ids are derived (`edgetrain.federated.invitations`).
     secret: str
     task_token: str
@@ -192,14 +166,6 @@ class OpenRound(Contract):
     program: StoredFile
     spec: StoredFile
     weights: StoredFile
-    settings: ClientSettings
-    number_format: NumberFormat
-    max_examples: int
-    max_update_norm: float | None
-    norm_statistics: NormStatistics = "average"
-    privacy: ClientPrivacy | None = None
-    masks: Masks | None = None
-    seed: int
 
 
 class TicketRow(Contract):

@@ -29,6 +29,7 @@ from edgetrain.device.http import Answer, Http
 from edgetrain.device.identity import Identity
 from edgetrain.device.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
+from edgetrain.federated.protocol.features import FEATURES
 from edgetrain.fleet.purposes import Purpose
 from edgetrain.fleet.tokens import new_token
 from edgetrain.support.p256 import PrivateKey, public_pem
@@ -117,7 +118,8 @@ class DeviceApi:
     def next_task(self, task: str, availability: Availability) -> NextTask:
         """Ask for training work. Raises as `model` does."""
         values = {name: json.dumps(value) for name, value in availability.model_dump(exclude_none=True).items()}
-        reply = _done(self._call("GET", f"/device/tasks/next?{urlencode({'task': task, **values})}", None, {}))
+        query = urlencode({"task": task, **values, "features": ",".join(sorted(FEATURES))})
+        reply = _done(self._call("GET", f"/device/tasks/next?{query}", None, {}))
         if reply.status != 204:
             return NextTask(self._read(Ticket, reply))
         retry_after = reply.headers.get("retry-after", "")

@@ -18,6 +18,7 @@ WAITS_FOR: Final = {
     "power": "waiting for work: the battery of this machine is low",
     "network": "waiting for work: this machine has a metered network connection",
     "idle": "waiting for work: this machine is in use",
+    "upgrade": "the open round requires features that this version of Edgetrain lacks: upgrade it on this device",
     "program": "the deployment has no training program for this task: check the name, or import the task's data",
 }
 

@@ -19,9 +19,11 @@ from edgetrain.device.heartbeats import Heartbeats
 from edgetrain.device.running import Pauses
 from edgetrain.errors import ApiRefused, ApiUnavailable, DataInvalid, ProgramInvalid, UpdateLate, UpdateRefused
 from edgetrain.federated import weights
+from edgetrain.federated.protocol.assignment import assignment_of
+from edgetrain.federated.protocol.features import declining
 from edgetrain.runtime.examples import FloatArray, IntArray
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.updates import Assignment, Tensors, TrainedUpdate, make_update
+from edgetrain.runtime.updates import Tensors, TrainedUpdate, make_update
 
 #: Pause before the first retry while the network is down; it doubles.
 RETRY_SECONDS: Final = 1.0
@@ -77,6 +79,9 @@ class Trainer:
             DeviceRefused: the API no longer accepts this device.
         """
         began, done = self._clock(), Contribution(ticket.run_id, ticket.round)
+        if (lack := declining(ticket.requires)) is not None:
+            done.state, done.reason = "refused", lack
+            return done
         if self._mask_keeper is not None and (ticket.masks is None or ticket.masks.keeper != self._mask_keeper):
             done.state, done.reason = (
                 "refused",
@@ -160,23 +165,6 @@ class Trainer:
                 if left <= 0:
                     raise
                 self._sleep(min(pauses.after(answered=False), left))
-
-
-def assignment_of(ticket: Ticket) -> Assignment:
-    """Return a ticket's training assignment."""
-    return Assignment(
-        run_id=ticket.run_id,
-        round=ticket.round,
-        client=ticket.client,
-        base_sha256=ticket.weights.sha256,
-        settings=ticket.settings,
-        number_format=ticket.number_format,
-        max_update_norm=ticket.max_update_norm,
-        norm_statistics=ticket.norm_statistics,
-        privacy=ticket.privacy,
-        masks=ticket.masks,
-        seed=ticket.seed,
-    )
 
 
 def _sample(ticket: Ticket, x: FloatArray, y: IntArray) -> tuple[FloatArray, IntArray]:

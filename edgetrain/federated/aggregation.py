@@ -6,7 +6,7 @@ the updates, each read by ranges, some of them ahead. Parameters are numbered ac
 """
 
 from collections import deque
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
@@ -30,6 +30,7 @@ MAGIC_BITS: Final = int(MAGIC.view(np.int64))
 Float32 = npt.NDArray[np.float32]
 Float64 = npt.NDArray[np.float64]
 Int64 = npt.NDArray[np.int64]
+Weighting = Literal["examples", "uniform"]
 #: A function with the arguments and the result of `add_scaled`.
 AddScaled = Callable[[Float32, np.float64, float, Int64, Float64], bool]
 #: A function that reads a piece, the piece's first element, and its number of elements: `read(first, into)`.
@@ -73,6 +74,41 @@ Opened = TypeVar("Opened")
 Admission = Callable[[Header, Update], None]
 
 
+class Reader(Protocol):
+    """The float32 parameters of an update, by their numbers in the model's order."""
+
+    def read(self, start: int, into: Float32) -> None:
+        """Fill `into` with the parameters from `start` on."""
+        ...
+
+
+def open_float32(update: Update, header: Header, rules: "UpdateRules") -> Reader:
+    """Return the reader of an update with the global model's tensors.
+
+    Raises:
+        UpdateRefused: it has other tensors.
+    """
+    check_tensors(header, rules.specs, client=update.client)
+    return ParameterReader(update.source, header, rules.specs)
+
+
+@dataclass(frozen=True)
+class UpdateRules:
+    """Everything that an update is checked against, and how it is read.
+
+    `statistics` are the names of tensors that have their own bound, and `kept` those that clients keep to themselves, for which an update
+    has zeros.
+    """
+
+    specs: Sequence[TensorSpec]
+    number_format: NumberFormat
+    admit: Admission | None = None
+    max_norm: float | None = None
+    statistics: Collection[str] = ()
+    kept: Collection[str] = ()
+    open_reader: "Callable[[Update, Header, UpdateRules], Reader]" = open_float32
+
+
 def add_scaled(delta: Float32, scale: np.float64, bound: float, total: Int64, scratch: Float64) -> bool:
     """Compute `total += rint(delta * scale) + MAGIC_BITS`. Returns False as soon as an element is out of bounds."""
     for start in range(0, len(delta), BLOCK):
@@ -89,35 +125,30 @@ def add_scaled(delta: Float32, scale: np.float64, bound: float, total: Int64, sc
 
 def sum_updates(
     updates: Sequence[Update],
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    weighting: Literal["examples", "uniform"],
+    rules: UpdateRules,
+    weighting: Weighting,
     sink: Sink,
-    admit: Admission | None = None,
-    max_norm: float | None = None,
+    *,
     ahead: int = 0,
-    statistics: Collection[str] = (),
-    kept: Collection[str] = (),
     add: AddScaled = add_scaled,
 ) -> TileSum:
-    """Write the sum of the good updates to `sink`: raw little-endian int64, in the model's order, then the wholes of `statistics`.
+    """Write the sum of the good updates to `sink`: raw little-endian int64, in the model's order, then the wholes of the statistics.
 
     If an update turns out invalid during the sum, all updates are checked in one pass, and summed again without the invalid ones:
-    an update is read three times at most. With `max_norm` that pass comes first, because a norm is only known at the end of an update:
-    two reads. The same applies to `statistics`, the names of tensors that have their own bound, and to `kept`, those that clients keep
-    to themselves, for which an update has zeros. Which updates are refused depends only on their bytes.
+    an update is read three times at most. With a limit of the norm that pass comes first, because a norm is only known at the end of an
+    update: two reads. The same applies if there are statistics. Which updates are refused depends only on their bytes.
 
     `ahead` chunks and as many headers are read while another chunk is summed: 0 if reading does not wait, as with files. `add` may be a
     faster function that computes the same bits.
     """
-    opened, refused = _admitted(updates, specs, number_format, weighting, admit, max(1, ahead))
+    opened, refused = _admitted(updates, rules, weighting, max(1, ahead))
     norms: list[float] = []
-    checked = max_norm is not None or bool(statistics)
-    if checked or not _sum(opened, specs, number_format, sink, ahead, statistics, add):
+    checked = rules.max_norm is not None or bool(rules.statistics)
+    if checked or not _sum(opened, rules, sink, ahead, add):
         if not checked:
             sink.restart()
-        opened, norms = _good(opened, refused, specs, number_format, statistics, kept, max_norm, ahead)
-        if not _sum(opened, specs, number_format, sink, ahead, statistics, add):
+        opened, norms = _good(opened, refused, rules, ahead)
+        if not _sum(opened, rules, sink, ahead, add):
             raise RuntimeError("an update changed between two reads of one version")
     return TileSum(
         weight=sum(entry.weight for entry in opened),
@@ -128,42 +159,22 @@ def sum_updates(
     )
 
 
-def check_update(
-    update: Update,
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    *,
-    admit: Admission | None = None,
-    max_norm: float | None = None,
-    statistics: Collection[str] = (),
-    kept: Collection[str] = (),
-) -> None:
+def check_update(update: Update, rules: UpdateRules) -> None:
     """Read an update once, and check it as `sum_updates` would.
 
     Raises:
         UpdateRefused: the update would not count.
     """
-    opened, refused = _admitted([update], specs, number_format, "examples", admit, 1)
-    for error in refused:
+    for error in open_good([update], rules)[1]:
         raise error
-    for entry in opened:
-        entry.check(specs, number_format, statistics, kept, max_norm, ahead=0)
 
 
 def open_good(
-    updates: Sequence[Update],
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    *,
-    admit: Admission | None = None,
-    max_norm: float | None = None,
-    ahead: int = 0,
-    statistics: Collection[str] = (),
-    kept: Collection[str] = (),
-) -> tuple[dict[str, ParameterReader], list[UpdateRefused]]:
+    updates: Sequence[Update], rules: UpdateRules, ahead: int = 0
+) -> tuple[dict[str, Reader], list[UpdateRefused]]:
     """Read all updates once. Returns the valid ones by client, to be read again, and refuses those that `sum_updates` would refuse."""
-    opened, refused = _admitted(updates, specs, number_format, "uniform", admit, max(1, ahead))
-    good, _ = _good(opened, refused, specs, number_format, statistics, kept, max_norm, ahead)
+    opened, refused = _admitted(updates, rules, "uniform", max(1, ahead))
+    good, _ = _good(opened, refused, rules, ahead)
     return {entry.update.client: entry.reader for entry in good}, refused
 
 
@@ -171,61 +182,44 @@ def open_good(
 class _Opened:
     update: Update
     weight: int
-    reader: ParameterReader
+    reader: Reader
 
-    def check(
-        self,
-        specs: Sequence[TensorSpec],
-        number_format: NumberFormat,
-        statistics: Collection[str],
-        kept: Collection[str],
-        max_norm: float | None,
-        ahead: int,
-    ) -> float:
+    def check(self, rules: UpdateRules, ahead: int) -> float:
         """Read the whole update once, and return its norm. Raise for the first invalid tensor, or else for the norm."""
-        examples = self.update.num_examples
-        bounds = {spec.name: bound_of(spec.name, statistics, number_format, examples) for spec in specs}
-        norm = norm_of(self._checked(specs, bounds, kept, ahead))
-        check_norm(norm, max_norm, client=self.update.client)
+        norm = norm_of(self._checked(rules, ahead))
+        check_norm(norm, rules.max_norm, client=self.update.client)
         return norm
 
-    def _checked(
-        self, specs: Sequence[TensorSpec], bounds: Mapping[str, float], kept: Collection[str], ahead: int
-    ) -> Iterator[Float32]:
+    def _checked(self, rules: UpdateRules, ahead: int) -> Iterator[Float32]:
         """Yield the update in pieces, after checking each. A piece's memory is reused for the next one."""
-        ends = accumulate(spec.size for spec in specs)
+        ends = accumulate(spec.size for spec in rules.specs)
         pieces = [
             (spec, end - spec.size, *chunk)
-            for spec, end in zip(specs, ends, strict=True)
+            for spec, end in zip(rules.specs, ends, strict=True)
             for chunk in chunks(spec.size, CHUNK)
         ]
         reads = ((self.reader.read, first + start, stop - start) for _, first, start, stop in pieces)
         largest = max((stop - start for *_, start, stop in pieces), default=0)
         with closing(read_ahead(reads, largest, ahead)) as parts:
             for (spec, *_), part in zip(pieces, parts, strict=True):
-                if spec.name in kept:
+                if spec.name in rules.kept:
                     check_kept(spec.name, part, client=self.update.client)
-                check_values(spec.name, part, bounds[spec.name], client=self.update.client)
+                bound = bound_of(spec.name, rules.statistics, rules.number_format, self.update.num_examples)
+                check_values(spec.name, part, bound, client=self.update.client)
                 yield part
 
 
 def _admitted(
-    updates: Sequence[Update],
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    weighting: Literal["examples", "uniform"],
-    admit: Admission | None,
-    at_once: int,
+    updates: Sequence[Update], rules: UpdateRules, weighting: Weighting, at_once: int
 ) -> tuple[list[_Opened], list[UpdateRefused]]:
     def look(update: Update) -> _Opened:
         header = read_header(update.source, client=update.client)
-        check_tensors(header, specs, client=update.client)
-        if admit is not None:
-            admit(header, update)
-        weight = update.num_examples if weighting == "examples" else 1
-        return _Opened(update, weight, ParameterReader(update.source, header, specs))
+        reader = rules.open_reader(update, header, rules)
+        if rules.admit is not None:
+            rules.admit(header, update)
+        return _Opened(update, update.num_examples if weighting == "examples" else 1, reader)
 
-    return open_updates(updates, number_format, look, at_once)
+    return open_updates(updates, rules.number_format, look, at_once)
 
 
 def open_updates(
@@ -253,36 +247,22 @@ def open_updates(
 
 
 def _good(
-    opened: Sequence[_Opened],
-    refused: list[UpdateRefused],
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    statistics: Collection[str],
-    kept: Collection[str],
-    max_norm: float | None,
-    ahead: int,
+    opened: Sequence[_Opened], refused: list[UpdateRefused], rules: UpdateRules, ahead: int
 ) -> tuple[list[_Opened], list[float]]:
     """Read each update completely. Returns the valid ones with their norms, and adds the others' errors to `refused`."""
     good, norms = [], []
     for entry in opened:
         try:
-            norms.append(entry.check(specs, number_format, statistics, kept, max_norm, ahead))
+            norms.append(entry.check(rules, ahead))
             good.append(entry)
         except UpdateRefused as error:
             refused.append(error)
     return good, norms
 
 
-def _sum(
-    opened: Sequence[_Opened],
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    sink: Sink,
-    ahead: int,
-    statistics: Collection[str],
-    add: AddScaled,
-) -> bool:
+def _sum(opened: Sequence[_Opened], rules: UpdateRules, sink: Sink, ahead: int, add: AddScaled) -> bool:
     """Write the sum, and return True if all updates were valid. Otherwise the content of `sink` is invalid."""
+    specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
     unit = unit_of(number_format)
     bound = unit / 2 if statistics else number_format.max_abs_delta  # with statistics all was checked before
     wholes = np.zeros(count_of(specs, statistics), np.int64)

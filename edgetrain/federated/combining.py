@@ -13,14 +13,14 @@ import numpy as np
 
 from edgetrain.contracts import NumberFormat, TensorSpec
 from edgetrain.errors import UpdateRefused
-from edgetrain.federated.aggregation import Admission, Sink, Update, open_good
+from edgetrain.federated.aggregation import Reader, Sink, Update, UpdateRules, open_good
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.distances import MOST_NUMBERS, squared_distances
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.large_numbers import places
 from edgetrain.federated.number_format import exponent
 from edgetrain.federated.strategies.rule import Float32, Float64, Int64, Rule
-from edgetrain.federated.weights import ParameterReader, chunks
+from edgetrain.federated.weights import chunks
 
 #: Numbers of all updates that are in memory together: 128 MiB.
 NUMBERS_AT_ONCE: Final = 1 << 25
@@ -30,35 +30,16 @@ WEIGHT_BITS: Final = 20
 
 
 def combine_updates(
-    updates: Sequence[Update],
-    specs: Sequence[TensorSpec],
-    number_format: NumberFormat,
-    rule: Rule,
-    parameters: range,
-    sink: Sink,
-    *,
-    admit: Admission | None = None,
-    max_norm: float | None = None,
-    ahead: int = 0,
-    statistics: Collection[str] = (),
-    kept: Collection[str] = (),
+    updates: Sequence[Update], rules: UpdateRules, rule: Rule, parameters: range, sink: Sink, *, ahead: int = 0
 ) -> tuple[set[str], list[UpdateRefused]]:
     """Write the rule's result for the valid updates and these parameters to `sink`: raw little-endian float64.
 
-    Tensors named in `statistics` have the magnitude of the data. Every rule combines them by the median of all valid updates, and ignores
+    Statistics have the magnitude of the data. Every rule combines them by the median of all valid updates, and ignores
     them in distances between updates. Returns the clients whose updates are valid, and the errors of the others. If no update is valid, the
     result is all zeros, and the round misses its quorum.
     """
-    good, refused = open_good(
-        updates,
-        specs,
-        number_format,
-        admit=admit,
-        max_norm=max_norm,
-        ahead=ahead,
-        statistics=statistics,
-        kept=kept,
-    )
+    specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
+    good, refused = open_good(updates, rules, ahead)
     readers = [good[client] for client in sorted(good)]
     if not readers:
         for start, stop in chunks(len(parameters)):
@@ -96,7 +77,7 @@ class Ranges:
 
 
 def _weights(
-    readers: Sequence[ParameterReader],
+    readers: Sequence[Reader],
     specs: Sequence[TensorSpec],
     number_format: NumberFormat,
     rule: Rule,
@@ -122,15 +103,19 @@ def _weights(
     return weights
 
 
-def _ranges(readers: Sequence[ParameterReader], parameters: range) -> Iterator[tuple[int, Float32]]:
+def _ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple[int, Float32]]:
     """Yield the beginning of each range and all updates in it, [updates, numbers], which are valid until the next range is requested."""
     size = max(1, min(MOST_NUMBERS, NUMBERS_AT_ONCE // len(readers), len(parameters)))
     held = np.empty((len(readers), size), np.float32)
     with ThreadPoolExecutor(READS_AT_ONCE, thread_name_prefix="reading") as pool:
         for start, stop in chunks(len(parameters), size):
             first, deltas = parameters.start + start, held[:, : stop - start]
-            list(pool.map(ParameterReader.read, readers, repeat(first), deltas))
+            list(pool.map(_read, readers, repeat(first), deltas))
             yield first, deltas
+
+
+def _read(reader: Reader, first: int, into: Float32) -> None:
+    reader.read(first, into)
 
 
 def _median(deltas: Float32) -> Float64:

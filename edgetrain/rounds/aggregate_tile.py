@@ -15,13 +15,11 @@ from edgetrain.contracts import (
     TileResult,
 )
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.federated import headers, weights
-from edgetrain.federated.aggregation import Sink, TileSum, Update, sum_updates
-from edgetrain.federated.bounds import kept_by_clients
+from edgetrain.federated.aggregation import Sink, TileSum, Update, UpdateRules
 from edgetrain.federated.combining import combine_updates
-from edgetrain.federated.masking.summing import sum_masked
 from edgetrain.federated.privacy.clipping import count_unclipped
-from edgetrain.federated.privacy.norm_limits import norm_limit
+from edgetrain.federated.protocol.formats import rules_of, update_format_of
+from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.federated.strategies import get_rule
 from edgetrain.rounds.shared import RoundStores, read_exchanged
 from edgetrain.stores.base import ObjectStore, Written, read_record, write_record
@@ -71,64 +69,28 @@ def make_tile(
     store: ObjectStore, run: RunRecord, cohort: Cohort, sealed: SealedRound, tile: Tile, spec: TaskSpec, sink: Sink
 ) -> TileSum:
     """Write a tile's part of the next model to `sink`. Repeating it writes the same bytes and refuses the same updates."""
-    if run.input.strategy.is_robust:
-        return _combine_tile(store, run, cohort, sealed, tile, spec, sink)
-    return sum_tile(store, run, cohort, sealed.accepted[tile.start : tile.stop], spec, sink)
-
-
-def sum_tile(
-    store: ObjectStore, run: RunRecord, cohort: Cohort, receipts: Sequence[Receipt], spec: TaskSpec, sink: Sink
-) -> TileSum:
-    """Write the exact sum of these updates to `sink`."""
     # Imported late: only sums need the engine in C, and not the start of every function.
     from edgetrain.runtime.native.sums import fastest_sums
 
-    updates, masked_bytes = [_update(store, receipt) for receipt in receipts], cohort.number_format.masked_bytes
-    if masked_bytes is not None:
-        return sum_masked(
-            updates,
-            spec,
-            cohort.number_format,
-            masked_bytes,
-            sink,
-            is_uniform=run.input.strategy.weighting == "uniform",
-            admit=lambda header, update: _admit(cohort, header, update),
-            ahead=store.ahead,
-        )
-    return sum_updates(
-        updates,
-        spec.weights,
-        cohort.number_format,
-        run.input.strategy.weighting,
-        sink,
-        admit=lambda header, update: _admit(cohort, header, update),
-        max_norm=norm_limit(run.input, cohort),
-        ahead=store.ahead,
-        statistics=spec.statistics,
-        kept=kept_by_clients(spec, run.input.norm_statistics),
-        add=fastest_sums(),
-    )
+    terms = terms_of(run, cohort)
+    rules = rules_of(terms, spec, cohort.base.sha256)
+    if run.input.strategy.is_robust:
+        return _combine_tile(store, run, rules, sealed, tile, sink)
+    updates = [_update(store, receipt) for receipt in sealed.accepted[tile.start : tile.stop]]
+    return update_format_of(terms).sum(updates, rules, run.input.strategy.weighting, sink, store.ahead, fastest_sums())
 
 
 def _combine_tile(
-    store: ObjectStore, run: RunRecord, cohort: Cohort, sealed: SealedRound, tile: Tile, spec: TaskSpec, sink: Sink
+    store: ObjectStore, run: RunRecord, rules: UpdateRules, sealed: SealedRound, tile: Tile, sink: Sink
 ) -> TileSum:
     """Combine all updates for the tile's share of the parameters, and return which of the tile's own updates count."""
-    updates = [_update(store, receipt) for receipt in sealed.accepted]
-    first, last = (place * spec.parameters // len(updates) for place in (tile.start, tile.stop))
-    good, refused = combine_updates(
-        updates,
-        spec.weights,
-        cohort.number_format,
-        get_rule(run.input.strategy),
-        range(first, last),
-        sink,
-        admit=lambda header, update: _admit(cohort, header, update),
-        max_norm=run.input.max_update_norm,
-        ahead=store.ahead,
-        statistics=spec.statistics,
-        kept=kept_by_clients(spec, run.input.norm_statistics),
+    updates, parameters = (
+        [_update(store, receipt) for receipt in sealed.accepted],
+        sum(spec.size for spec in rules.specs),
     )
+    first, last = (place * parameters // len(updates) for place in (tile.start, tile.stop))
+    rule = get_rule(run.input.strategy)
+    good, refused = combine_updates(updates, rules, rule, range(first, last), sink, ahead=store.ahead)
     own = {update.client: update for update in updates[tile.start : tile.stop]}
     accepted = tuple(client for client in own if client in good)
     return TileSum(
@@ -149,18 +111,6 @@ def _tile_of(sealed: SealedRound, index: int) -> Tile:
 def _update(store: ObjectStore, receipt: Receipt) -> Update:
     source = store.open(receipt.key, version_id=receipt.version_id, size=receipt.size)
     return Update(receipt.client, receipt.num_examples, source)
-
-
-def _admit(cohort: Cohort, header: headers.Header, update: Update) -> None:
-    """Check that the update was made for this round, from this base, by this client, and from as many examples as its receipt says."""
-    expected = weights.update_metadata(
-        run_id=cohort.run_id,
-        round_number=cohort.round,
-        client=update.client,
-        base_sha256=cohort.base.sha256,
-        num_examples=update.num_examples,
-    )
-    headers.check_metadata(header, expected, client=update.client)
 
 
 def _result(

@@ -7,8 +7,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts import Cohort, Fleet, InviteDevicesRequest, OpenRound, RunRecord, StoredFile
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import invitations
-from edgetrain.federated.privacy.norm_limits import norm_limit
-from edgetrain.federated.schedules import client_rate
+from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import ObjectStore, read_record, sha256_of
 from edgetrain.stores.run_history import read_run_record
@@ -51,9 +50,7 @@ def _open(
         return _stored(stores.models, keys.program_file(run.task, run.program_id, name))
 
     return OpenRound(
-        run_id=run.run_id,
-        round=cohort.round,
-        task=run.task,
+        **terms_of(run, cohort).terms(),
         secret=secrets.token_hex(SECRET_BYTES),
         task_token=request.task_token,
         goal=given.device_goal or given.devices,
@@ -64,14 +61,6 @@ def _open(
         program=of_program(keys.PROGRAM_FILE),
         spec=of_program(keys.SPEC_FILE),
         weights=_stored(stores.runs, cohort.base.key, cohort.base.sha256),
-        settings=run.client.model_copy(update={"learning_rate": client_rate(run, cohort), "schedule": None}),
-        number_format=cohort.number_format,
-        max_examples=min(given.max_device_examples, given.max_examples),
-        max_update_norm=norm_limit(given, cohort),
-        norm_statistics=given.norm_statistics,
-        privacy=None if cohort.privacy is None else cohort.privacy.of_clients,
-        masks=run.masks,
-        seed=given.seed,
     )
 
 

@@ -47,7 +47,7 @@ def fetch_masks(
     seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
     questions = [
         SumQuestion(**asked, seeds=seeds, first=start, count=stop - start, masked_bytes=size)
-        for start, stop in chunks(numbers_of(spec), limits.MASKS_AT_ONCE)
+        for start, stop in chunks(numbers_of(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
     ]
     writer = stores.runs.writer(keys.mask_sum(run.run_id, sealed.round))
     try:

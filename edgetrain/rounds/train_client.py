@@ -26,10 +26,11 @@ from edgetrain.errors import (
     UpdateRefused,
 )
 from edgetrain.federated import weights
-from edgetrain.federated.schedules import client_rate
+from edgetrain.federated.protocol.assignment import Assignment
+from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_program
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.updates import Assignment, Tensors, TrainedUpdate, make_update
+from edgetrain.runtime.updates import Tensors, TrainedUpdate, make_update
 from edgetrain.stores.base import StoredObject, read_record, read_verified
 from edgetrain.stores.run_history import read_run_record
 
@@ -173,21 +174,8 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
 
 def _make_update(stores: RoundStores, work: _Work, member: ClientData) -> TrainedUpdate:
     """Train on the client's examples."""
-    run, cohort = work.run, work.cohort
     x, y = _read_examples(stores, work.program, member)
-    assignment = Assignment(
-        run_id=cohort.run_id,
-        round=cohort.round,
-        client=member.client,
-        base_sha256=cohort.base.sha256,
-        settings=run.client.model_copy(update={"learning_rate": client_rate(run, cohort)}),
-        number_format=cohort.number_format,
-        max_update_norm=run.input.max_update_norm,
-        norm_statistics=run.input.norm_statistics,
-        masks=run.masks,
-        privacy=None if cohort.privacy is None else cohort.privacy.of_clients,
-        seed=run.input.seed,
-    )
+    assignment = Assignment(terms_of(work.run, work.cohort), member.client, work.cohort.base.sha256)
     return make_update(work.program, work.base, x, y, assignment, deadline=work.deadline, clock=work.clock)
 
 

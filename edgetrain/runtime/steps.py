@@ -35,11 +35,6 @@ BETA_2: Final = 0.999
 EPSILON: Final = 1e-8
 
 
-def draws_of(seed: int, round_number: int, client: str) -> np.random.Generator:
-    """Return the generator that shuffles a client's examples in a round. It is the same on every host (see `web/src/learn/draws.ts`)."""
-    return np.random.default_rng([seed, round_number, int.from_bytes(client.encode())])
-
-
 def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:
     """Yield the row numbers of each batch.
 

@@ -15,6 +15,7 @@ from edgetrain.contracts import ClientSettings, DataIndex, ProgramPointer, RunIn
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.input_checks import parse_input
+from edgetrain.federated.protocol.formats import FORMATS
 from edgetrain.federated.strategies import get_strategy, state_names
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import LONGEST_STEP, batches, kept_bytes, lines_of
@@ -94,7 +95,7 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
         batches=functions,
         lanes=_lanes(functions, is_local=federation.is_local),
         client_seconds=rate * _trained(examples, wanted.functions, settings),
-        update_bytes=wanted.functions * _update_bytes(alike, a_model),
+        update_bytes=wanted.functions * _update_bytes(alike, wanted, spec.exchanged(settings)),
     )
     rounds = [
         (run.work(one, is_local=federation.is_local), duration)
@@ -158,15 +159,16 @@ def _trained(examples: float, clients: int, settings: ClientSettings) -> int:
     return clients * examples_trained(max(1, round(examples)), settings)
 
 
-def _update_bytes(alike: Sequence[_Recorded], a_model: int) -> int:
-    """Return the recorded median size of an update, or the size of the model."""
+def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskSpec) -> int:
+    """Return the recorded median size of an update in the wanted format, or else the size that follows from the model."""
     sizes = [
         round_.update_bytes / round_.accepted
         for run in alike
+        if run.run.input.update_format == wanted.update_format
         for round_ in run.rounds
         if round_.update_bytes and round_.accepted and not round_.refused
     ]
-    return round(median(sizes)) if sizes else a_model
+    return round(median(sizes)) if sizes else FORMATS[wanted.update_format].expected_size(exchanged)
 
 
 def _measured(

@@ -15,8 +15,8 @@ from playwright.sync_api import expect
 from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.contracts import TaskSpec, Ticket
 from edgetrain.datasets.leaf import LeafSource
-from edgetrain.device.training import assignment_of
 from edgetrain.federated import weights
+from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.updates import make_update
 from edgetrain.sdk.importing import import_task

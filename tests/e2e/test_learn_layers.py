@@ -9,8 +9,8 @@ import requests
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated import weights
+from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.steps import draws_of
 from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded
 from tests.unit.tasks.networks import exported_of
 

@@ -310,7 +310,7 @@ export function parseResponse<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    throw new Failure("unexpected", { cause: error });
+    throw error instanceof Failure ? error : new Failure("unexpected", { cause: error });
   }
 }
 

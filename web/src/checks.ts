@@ -40,3 +40,47 @@ export function flag(value: unknown, where: string): boolean {
   }
   throw new Unexpected(`${where} is neither true nor false`);
 }
+
+/** The part of JSON Schema that generated schemas use (`tools/ticket_schema.py`). */
+export interface Schema {
+  readonly type?: string;
+  readonly enum?: readonly unknown[];
+  readonly anyOf?: readonly Schema[];
+  readonly items?: Schema;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly required?: readonly string[];
+}
+
+/** Check a value against a schema. Fields that the schema does not name are not checked. */
+export function conforming(value: unknown, schema: Schema, where: string): void {
+  const { type, anyOf, items } = schema;
+  if (anyOf !== undefined) {
+    // The only unions are those of one type with null.
+    conforming(value, anyOf.find((one) => (one.type === "null") === (value === null)) ?? {}, where);
+  } else if (schema.enum !== undefined && !schema.enum.includes(value)) {
+    throw new Unexpected(`${where} is not one of ${schema.enum.join(", ")}`);
+  } else if (type === "object") {
+    conformingFields(fields(value, where), schema, where);
+  } else if (type === "array") {
+    for (const item of list(value, where)) {
+      conforming(item, items ?? {}, where);
+    }
+  } else {
+    SINGLE_VALUES[type ?? ""]?.(value, where);
+  }
+}
+
+function conformingFields(found: Fields, { properties = {}, required = [] }: Schema, where: string): void {
+  for (const [name, inner] of Object.entries(properties)) {
+    if (found[name] !== undefined || required.includes(name)) {
+      conforming(found[name], inner, `${where}.${name}`);
+    }
+  }
+}
+
+const SINGLE_VALUES: Readonly<Record<string, (value: unknown, where: string) => unknown>> = {
+  string: text,
+  number,
+  integer: number,
+  boolean: flag,
+};

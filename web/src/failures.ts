@@ -33,6 +33,7 @@ export type FailureKind =
   | "model-download"
   | "model-altered"
   | "model-unknown"
+  | "feature-missing"
   | "model-too-large"
   | "no-wasm"
   | "runtime-failed"
@@ -132,6 +133,8 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     retry("The downloaded model is not the published one (its SHA-256 differs), so it was deleted. Try again."),
   "model-unknown": () =>
     plain("This page does not understand the published model. Reload the page: it may be older than the model."),
+  "feature-missing": () =>
+    plain("This round requires a feature that this page lacks. Reload the page to get its newest version."),
   "model-too-large": () => plain("This model is too large for browsers. Pictures still go to the service."),
   "no-wasm": () =>
     plain("This browser cannot run models: it lacks WebAssembly with SIMD. Pictures still go to the service."),

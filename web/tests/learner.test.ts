@@ -9,7 +9,7 @@ import { Contributions } from "../src/learn/contributions";
 import { type Drawing, PAPER, SIDE } from "../src/learn/drawing";
 import { type Handwriting, handwritingOf } from "../src/learn/handwriting";
 import { Learner, type RoundResult, type State } from "../src/learn/learner";
-import { parseTicket } from "../src/learn/ticket";
+import { FEATURES, parseTicket } from "../src/learn/ticket";
 import type { Trainer } from "../src/learn/trainer";
 import type { Job, Trained } from "../src/learn/training";
 import { endedWords, stateWords } from "../src/learn/words";
@@ -162,14 +162,14 @@ const failures = () => ended.map(({ failure }) => failure?.kind ?? "counted");
 test("a round: asks for work, downloads, trains, offers, uploads, offers again, and asks for new work", async () => {
   await takePart();
   expect(requests.map(({ what }) => what)).toEqual([
-    `GET /tasks/next?task=femnist&browser=${"0f".repeat(16)}&examples=2`,
+    `GET /tasks/next?task=femnist&browser=${"0f".repeat(16)}&features=${FEATURES.join("%2C")}&examples=2`,
     "GET s3:program",
     "GET s3:spec",
     "GET s3:weights",
     "POST /rounds/femnist%2Frun%2F1/updates",
     "PUT s3:here",
     "POST /rounds/femnist%2Frun%2F1/updates",
-    `GET /tasks/next?task=femnist&browser=${"0f".repeat(16)}&examples=2`,
+    `GET /tasks/next?task=femnist&browser=${"0f".repeat(16)}&features=${FEATURES.join("%2C")}&examples=2`,
   ]);
   expect(failures()).toEqual(["counted"]);
   expect(pauses).toEqual([0, 30]);
@@ -373,4 +373,18 @@ test("reads the device's state from the browser's APIs", async () => {
   expect(await availability(3, apis)).toEqual({ examples: 3, battery: 0.4, charging: false, unmetered: false });
   expect(await availability(3, { getBattery: () => Promise.reject(new DOMException()) })).toEqual({ examples: 3 });
   expect(await availability(3, { connection: { type: "wifi" } })).toEqual({ examples: 3 });
+});
+
+test("declines a ticket that requires an unknown feature, and names an invalid field", () => {
+  expect(parseTicket({ ...ticket(), requires: ["int8"], update_format: "int8" }).update_format).toBe("int8");
+  expect(() => parseTicket({ ...ticket(), requires: ["int8", "int2"] })).toThrow(
+    expect.objectContaining({ kind: "feature-missing" }),
+  );
+  const { settings } = parseTicket(ticket());
+  const wrong = (changed: object) => () => parseTicket({ ...ticket(), ...changed });
+  expect(wrong({ settings: { ...settings, optimizer: "lion" } })).toThrow(
+    "ticket.settings.optimizer is not one of sgd, adam",
+  );
+  expect(wrong({ settings: { ...settings, clip_norm: "1" } })).toThrow("ticket.settings.clip_norm is not a number");
+  expect(wrong({ seed: undefined })).toThrow("ticket.seed is not a number");
 });

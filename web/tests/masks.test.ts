@@ -2,8 +2,9 @@
 
 import { expect, test } from "vitest";
 import { Unexpected } from "../src/checks";
-import { type Masks, maskedNumbers, newSeed, parseMasks } from "../src/learn/masks";
+import { type Masks, maskedNumbers, masksOf, newSeed } from "../src/learn/masks";
 import { ascii, seal } from "../src/learn/seal";
+import type { NumberFormat } from "../src/learn/ticket";
 import { cases } from "./golden";
 
 interface Case {
@@ -28,9 +29,9 @@ const RFC = {
   ciphertext: "5ad590bb8baa577f8619db35a36311226a896e7342a6d836d8b7bcd2f20b6c7f9076ac232e3ab2523f39513434",
 };
 
-function masksOf({ number_format, weighting }: Pick<Case, "number_format" | "weighting">): Masks {
+function masksFor({ number_format, weighting }: Pick<Case, "number_format" | "weighting">): Masks {
   const keeper = Buffer.from(RFC.recipient, "hex").toString("base64");
-  return parseMasks({ keeper, nonce: "ab", fewest: 2, weighting }, number_format);
+  return masksOf({ keeper, nonce: "ab", fewest: 2, weighting: weighting as "uniform" }, number_format as NumberFormat);
 }
 
 test.each(cases<Case>("masks"))(
@@ -38,7 +39,7 @@ test.each(cases<Case>("masks"))(
   async (vector) => {
     const delta = vector.tensors.map((tensor) => ({ ...tensor, values: Float32Array.from(tensor.values) }));
     const seed = bytes(vector.seed, "base64");
-    const masked = await maskedNumbers(delta, vector.statistics, vector.examples, masksOf(vector), seed);
+    const masked = await maskedNumbers(delta, vector.statistics, vector.examples, masksFor(vector), seed);
     expect(Buffer.from(masked ?? []).toString("base64")).toBe(vector.expected);
   },
 );
@@ -46,7 +47,7 @@ test.each(cases<Case>("masks"))(
 test("returns null if a statistic is too large for the masked sum", async () => {
   const [vector] = cases<Case>("masks") as [Case];
   const delta = [{ name: "mean", shape: [1], values: Float32Array.of(1e16) }];
-  expect(await maskedNumbers(delta, ["mean"], 37, masksOf(vector), new Uint8Array(32))).toBeNull();
+  expect(await maskedNumbers(delta, ["mean"], 37, masksFor(vector), new Uint8Array(32))).toBeNull();
 });
 
 test("encrypts like the test vectors of HPKE", async () => {
@@ -67,8 +68,8 @@ test("encrypts like the test vectors of HPKE", async () => {
 
 test("each update has a different seed", async () => {
   const [vector] = cases<Case>("masks") as [Case];
-  const ticket = { runId: "r", round: 1, client: "c" };
-  const [one, other] = [await newSeed(masksOf(vector), ticket), await newSeed(masksOf(vector), ticket)];
+  const ticket = { run_id: "r", round: 1, client: "c" };
+  const [one, other] = [await newSeed(masksFor(vector), ticket), await newSeed(masksFor(vector), ticket)];
   expect(one.seed).not.toEqual(other.seed);
   expect(bytes(one.sealed, "base64")).toHaveLength(113);
 });
@@ -76,5 +77,5 @@ test("each update has a different seed", async () => {
 test("rejects an unsupported number of bytes", () => {
   const [vector] = cases<Case>("masks") as [Case];
   const odd = { ...vector, number_format: { ...vector.number_format, masked_bytes: 7 } };
-  expect(() => masksOf(odd)).toThrow(Unexpected);
+  expect(() => masksFor(odd)).toThrow(Unexpected);
 });

@@ -5,14 +5,14 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { Unexpected } from "../src/checks";
 import { LETTERS, SIDE } from "../src/learn/drawing";
 import { Draws } from "../src/learn/draws";
-import type { Masks } from "../src/learn/masks";
+import { encodeUpdate, UpdateTooLarge } from "../src/learn/formats";
 import { discreteGaussian, protect } from "../src/learn/privacy";
 import { Program, parseProgramSpec } from "../src/learn/program";
 import { decode, encode, type Tensor } from "../src/learn/safetensors";
 import { withOwnStatistics } from "../src/learn/statistics";
 import { normOf, type Step, subtract, train } from "../src/learn/steps";
-import { parseSettings } from "../src/learn/ticket";
-import { type Job, runJob, sentTensor, UpdateTooLarge } from "../src/learn/training";
+import type { Settings, Ticket } from "../src/learn/ticket";
+import { type Job, runJob, sentTensor } from "../src/learn/training";
 import { cases, expectNear } from "./golden";
 import { startLiteRt } from "./litert";
 
@@ -64,7 +64,7 @@ test.each([
 });
 
 interface Trained {
-  readonly settings: Record<string, never>;
+  readonly settings: Settings;
   readonly expected: { loss: number; steps: number; norm: number; samples: Record<string, number[]> };
 }
 
@@ -104,7 +104,7 @@ describe.each([
 
   test.each(trained)("steps equal Python's: $settings", async ({ settings, expected }) => {
     const draws = new Draws(7, 3, "browser-0f");
-    const outcome = await train(program, base, examples.y.length, parseSettings(settings), draws);
+    const outcome = await train(program, base, examples.y.length, settings, draws);
     expect(outcome.steps).toBe(expected.steps);
     const delta = outcome.weights.map((tensor) => tensor.slice());
     for (const [index, tensor] of delta.entries()) {
@@ -124,20 +124,43 @@ describe.each([
   });
 });
 
+const FORMAT = { cohort_size: 10, max_abs_delta: 16, max_examples: 1024, fraction_bits: 27 };
+
+function ticketWith(settings: unknown, changed: Partial<Ticket> = {}): Ticket {
+  return {
+    ...{ ticket: "t", round_id: "r", run_id: "digits-1", round: 3, task: "digits", client: "browser-0f", seed: 7 },
+    ...{
+      program: FILE,
+      spec: FILE,
+      weights: FILE,
+      max_examples: 100,
+      deadline: "",
+      seconds: 60,
+      heartbeat_seconds: 20,
+    },
+    ...{ settings: settings as Settings, number_format: FORMAT, max_update_norm: null, ...changed },
+  };
+}
+
+test.each(cases<File & { statistics: string[]; expected: string }>("int8"))(
+  "an update in the format int8 has Python's bytes: $statistics",
+  async ({ tensors, statistics, expected }) => {
+    const delta = tensors.map(({ name, shape, values }) => ({ name, shape, values: Float32Array.from(values) }));
+    const ticket = ticketWith({}, { update_format: "int8", weights: { ...FILE, sha256: "ab".repeat(32) } });
+    const update = await encodeUpdate({ tensors: delta, statistics, examples: 37 }, ticket);
+    expect(Buffer.from(update).toString("base64")).toBe(expected);
+  },
+);
+
 describe("a job", () => {
   const { read, trained, examples, spec } = golden("digits", "training");
   const [plain] = trained;
-  const job = (bounds: { maxAbsDelta?: number; maxUpdateNorm?: number | null; masks?: Masks } = {}): Job => ({
+  const job = (changed: Partial<Ticket> = {}): Job => ({
     program: read("program.tflite"),
     spec: read("task.json"),
     weights: read("weights.safetensors"),
     examples,
-    ticket: {
-      ...{ ticket: "t", roundId: "r", runId: "digits-1", round: 3, client: "browser-0f", seed: 7 },
-      ...{ program: FILE, spec: FILE, weights: FILE, maxExamples: 100, seconds: 60, heartbeatSeconds: 20 },
-      settings: parseSettings(plain?.settings),
-      ...{ maxAbsDelta: 16, maxSummed: 1600, maxUpdateNorm: null, keepsStatistics: false, ...bounds },
-    },
+    ticket: ticketWith(plain?.settings, changed),
   });
 
   test("returns the update with its metadata, and a summary of its tensors", async () => {
@@ -171,7 +194,7 @@ describe("a job", () => {
         shape,
         values: values.map(() => root),
       }));
-      const shared = { ...ticket, settings: parseSettings(settings) };
+      const shared = { ...ticket, settings: settings as Settings };
       const done = await runJob(
         { ...rest, weights: encode([...model, ...roots], {}), ticket: shared },
         () => undefined,
@@ -189,10 +212,12 @@ describe("a job", () => {
     const { publicKey } = (await crypto.subtle.generateKey({ name: "ECDH", namedCurve: "P-256" }, true, [
       "deriveBits",
     ])) as CryptoKeyPair;
-    const keeper = new Uint8Array(await crypto.subtle.exportKey("raw", publicKey));
-    const form = { size: 6, fractionBits: 27, maxAbsDelta: 16, cohortSize: 10 };
+    const keeper = Buffer.from(await crypto.subtle.exportKey("raw", publicKey)).toString("base64");
     const done = await runJob(
-      job({ masks: { keeper, nonce: "ab", fewest: 2, uniform: false, ...form } }),
+      job({
+        masks: { keeper, nonce: "ab", fewest: 2, weighting: "examples" },
+        number_format: { ...FORMAT, masked_bytes: 6 },
+      }),
       () => undefined,
     );
     const end = 8 + new DataView(done.update.buffer).getUint32(0, true);
@@ -204,9 +229,11 @@ describe("a job", () => {
 
   test("throws if the round would refuse the update", async () => {
     const norm = plain?.expected.norm ?? 0;
-    await expect(runJob(job({ maxUpdateNorm: norm * 0.999 }), () => undefined)).rejects.toThrow(UpdateTooLarge);
-    await expect(runJob(job({ maxAbsDelta: 2 ** -10 }), () => undefined)).rejects.toThrow(UpdateTooLarge);
-    expect((await runJob(job({ maxUpdateNorm: norm * 1.001 }), () => undefined)).examples).toBe(50);
+    await expect(runJob(job({ max_update_norm: norm * 0.999 }), () => undefined)).rejects.toThrow(UpdateTooLarge);
+    await expect(
+      runJob(job({ number_format: { ...FORMAT, max_abs_delta: 2 ** -10 } }), () => undefined),
+    ).rejects.toThrow(UpdateTooLarge);
+    expect((await runJob(job({ max_update_norm: norm * 1.001 }), () => undefined)).examples).toBe(50);
   });
 });
 
@@ -266,15 +293,10 @@ describe("statistics that stay in the browser", () => {
   });
 
   test("are zeros in an update", async () => {
-    const inputs = {
-      ...{ ticket: "t", roundId: "r", runId: "digits-1", round: 3, client: "browser-0f", seed: 7 },
-      ...{ program: FILE, spec: FILE, weights: FILE, maxExamples: 100, seconds: 60, heartbeatSeconds: 20 },
-      settings: parseSettings(trained[0]?.settings),
-      ...{ maxAbsDelta: 16, maxSummed: 1600, maxUpdateNorm: null },
-    };
     const files = { program: read("program.tflite"), spec: read("task.json"), weights: read("weights.safetensors") };
     const sent = async (keepsStatistics: boolean) => {
-      const done = await runJob({ ...files, examples, ticket: { ...inputs, keepsStatistics } }, () => undefined);
+      const ticket = ticketWith(trained[0]?.settings, keepsStatistics ? { norm_statistics: "local" } : {});
+      const done = await runJob({ ...files, examples, ticket }, () => undefined);
       expect(done.after).toBeGreaterThan(done.before);
       return done.sent.filter(({ most }) => most === 0).map(({ name }) => name);
     };

@@ -3,10 +3,9 @@
 import base64
 from typing import Final
 
-from edgetrain.contracts import MaskedBytes, TaskSpec, TensorSpec
+from edgetrain.contracts import TensorSpec
 from edgetrain.errors import UpdateSeedUnreadable
 from edgetrain.federated.headers import ByteSource, Header, check_tensors, read_header
-from edgetrain.federated.masking.formats import numbers_of
 
 #: The name of the only tensor in the update.
 MASKED: Final = "masked"
@@ -15,19 +14,14 @@ SEED: Final = "mask_seed"
 SEALED_BYTES: Final = 113
 
 
-def masked_spec(spec: TaskSpec, size: MaskedBytes) -> TensorSpec:
-    """Return the specification of the tensor in a masked update."""
-    return TensorSpec(name=MASKED, shape=(size * numbers_of(spec),), dtype="uint8")
-
-
-def read_masked_header(source: ByteSource, spec: TaskSpec, size: MaskedBytes, *, client: str) -> Header:
-    """Check and return the header of a masked update for this model.
+def read_masked_header(source: ByteSource, masked_bytes: int, *, client: str) -> Header:
+    """Check and return the header of a masked update whose numbers take this many bytes together.
 
     Raises:
         UpdateRefused: it is invalid.
     """
     header = read_header(source, client=client)
-    check_tensors(header, [masked_spec(spec, size)], client=client)
+    check_tensors(header, [TensorSpec(name=MASKED, shape=(masked_bytes,), dtype="uint8")], client=client)
     seed_of(header, client=client)
     return header
 

@@ -1,9 +1,9 @@
 """The number of elements in a masked update, the bytes of an element, and the noise in their sum."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from math import ceil
 
-from edgetrain.contracts import ClientData, NumberFormat, RoundPrivacy, RunRecord, TaskSpec
+from edgetrain.contracts import ClientData, NumberFormat, RoundPrivacy, RunRecord, TensorSpec
 from edgetrain.federated import number_format
 from edgetrain.federated.privacy.norm_limits import sigma_of
 
@@ -29,6 +29,6 @@ def format_of(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPriva
     return chosen.model_copy(update={"masked_bytes": 6 if largest < 2.0**47 else 8})
 
 
-def numbers_of(spec: TaskSpec) -> int:
+def numbers_of(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:
     """Return the number of elements in an update: one for each parameter, and a second one for each parameter that is a statistic."""
-    return spec.parameters + sum(weight.size for weight in spec.weights if weight.name in spec.statistics)
+    return sum(spec.size * (2 if spec.name in statistics else 1) for spec in specs)

@@ -8,8 +8,18 @@ from math import ceil
 
 import numpy as np
 
-from edgetrain.contracts import MaskedBytes, NumberFormat, TaskSpec
-from edgetrain.federated.aggregation import Admission, Float32, Read, Sink, TileSum, Update, open_updates, read_ahead
+from edgetrain.contracts import MaskedBytes
+from edgetrain.federated.aggregation import (
+    Float32,
+    Read,
+    Sink,
+    TileSum,
+    Update,
+    UpdateRules,
+    Weighting,
+    open_updates,
+    read_ahead,
+)
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.masking.checks import read_masked_header
@@ -18,26 +28,25 @@ from edgetrain.federated.masking.ring import SPARE, numbers_in, reduced, signed
 from edgetrain.federated.weights import CHUNK, chunks
 
 
+def open_masked(update: Update, rules: UpdateRules, size: MaskedBytes) -> "MaskedUpdate":
+    """Check the header of a masked update with elements of `size` bytes, and return where they are.
+
+    Raises:
+        UpdateRefused: it is invalid.
+    """
+    header = read_masked_header(update.source, size * numbers_of(rules.specs, rules.statistics), client=update.client)
+    if rules.admit is not None:
+        rules.admit(header, update)
+    return MaskedUpdate(update, header.tensors[0].begin)
+
+
 def sum_masked(
-    updates: Sequence[Update],
-    spec: TaskSpec,
-    number_format: NumberFormat,
-    size: MaskedBytes,
-    sink: Sink,
-    *,
-    is_uniform: bool,
-    admit: Admission,
-    ahead: int,
+    updates: Sequence[Update], rules: UpdateRules, size: MaskedBytes, weighting: Weighting, sink: Sink, *, ahead: int
 ) -> TileSum:
     """Write the sum of the updates with their masks to `sink`, as `sum_updates` does: raw little-endian int64, modulo 2^64."""
-
-    def look(update: Update) -> _Opened:
-        header = read_masked_header(update.source, spec, size, client=update.client)
-        admit(header, update)
-        return _Opened(update, header.tensors[0].begin)
-
-    opened, refused = open_updates(updates, number_format, look, max(1, ahead))
-    numbers = numbers_of(spec)
+    look = partial(open_masked, rules=rules, size=size)
+    opened, refused = open_updates(updates, rules.number_format, look, max(1, ahead))
+    numbers = numbers_of(rules.specs, rules.statistics)
     with closing(read_ahead(_reads(opened, numbers, size), _floats(size * min(CHUNK, numbers)), ahead)) as parts:
         for start, stop in chunks(numbers, CHUNK):
             total = np.zeros(stop - start, np.uint64)
@@ -46,7 +55,7 @@ def sum_masked(
             sink.write(reduced(total, size).astype("<u8", copy=False).data.cast("B"))
     examples = sum(entry.update.num_examples for entry in opened)
     return TileSum(
-        weight=len(opened) if is_uniform else examples,
+        weight=len(opened) if weighting == "uniform" else examples,
         examples=examples,
         accepted=tuple(entry.update.client for entry in opened),
         refused=tuple(refused),
@@ -54,7 +63,7 @@ def sum_masked(
 
 
 @dataclass(frozen=True, slots=True)
-class _Opened:
+class MaskedUpdate:
     """An update whose elements begin at byte `begin`."""
 
     update: Update
@@ -65,7 +74,7 @@ class _Opened:
         self.update.source.read_into(self.begin + first, into.data.cast("B")[:size])
 
 
-def _reads(opened: Sequence[_Opened], numbers: int, size: MaskedBytes) -> Iterator[Read]:
+def _reads(opened: Sequence[MaskedUpdate], numbers: int, size: MaskedBytes) -> Iterator[Read]:
     """Yield each chunk of every update's elements, as `read_ahead` expects them: counted in units of four bytes."""
     for start, stop in chunks(numbers, CHUNK):
         wanted = size * (stop - start)

@@ -48,7 +48,7 @@ def masked_numbers(
         UpdateOutOfBounds: a statistic does not fit into the masked sum.
     """
     size = number_format.masked_bytes or 8
-    masked = np.empty(size * numbers_of(spec), np.uint8)
+    masked = np.empty(size * numbers_of(spec.weights, spec.statistics), np.uint8)
     scale, unit = weight * 2.0**number_format.fraction_bits, unit_of(number_format)
     most = 2.0 ** (8 * size - 1) / number_format.cohort_size
     first, wholes = 0, []

@@ -18,13 +18,16 @@ from edgetrain.api.get_next_task import NEW_SECONDS, get_next_task
 from edgetrain.api.http import Request
 from edgetrain.api.list_tasks import list_tasks
 from edgetrain.api.refusals import CODES
-from edgetrain.contracts import Ticket
+from edgetrain.contracts import ClientSettings, Masks, Ticket
 from edgetrain.errors import RequestRefused
+from edgetrain.federated import weights
+from edgetrain.federated.protocol.assignment import assignment_of
+from edgetrain.federated.protocol.formats import Int8
 from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.tickets import DynamoTickets
-from tests.unit.api.contributing import EVENTS, GLOBAL, SPECS, START, WAIT, Cloud, update_of
+from tests.unit.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
 from tests.unit.api.test_openapi import schema_of
 from tests.unit.fakes.api import FakeContext
 from tests.unit.fakes.aws import fake_aws
@@ -322,3 +325,41 @@ def test_the_golden_events_lead_from_a_task_to_an_upload(cloud: Cloud) -> None:
         assert answer["statusCode"] == 200, (name, answer["body"])
         schema = schema_of(event["routeKey"], 200)
         Draft202012Validator(schema).validate(json.loads(answer["body"]))
+
+
+# --- features ----------------------------------------------------------------------------------------------------------
+
+MASKS = Masks(keeper="A" * 87 + "=", nonce="ab" * 16, fewest=2, weighting="examples")
+
+
+@pytest.mark.parametrize(
+    ("terms", "feature"),
+    [
+        ({"update_format": "int8"}, "int8"),
+        ({"settings": ClientSettings(optimizer="adam", shared_moments=True)}, "shared_moments"),
+        ({"settings": ClientSettings(mirror=True)}, "mirror"),
+    ],
+)
+def test_a_client_without_a_feature_gets_no_ticket_and_no_seat(cloud: Cloud, terms: dict, feature: str) -> None:
+    cloud.open(seats=1, **terms)
+    for answer in (cloud.ask("d-1"), cloud.ask("ada"), cloud.ask("d-1", features="masks,privacy")):
+        assert (answer.status, answer.headers["X-Waits-For"]) == (204, "upgrade")
+    assert cloud.ask("d-2", features=f"later,{feature}").body.requires == (feature,)
+
+
+def test_earlier_programs_keep_their_tickets_but_an_earlier_page_gets_no_masks(cloud: Cloud) -> None:
+    cloud.open(masks=MASKS)
+    assert "requires" not in cloud.ticket("d-1").model_dump(), "it would refuse an unknown field"
+    assert cloud.ticket("ada").masks == MASKS
+    page = Request(
+        headers={"origin": "https://page"}, query=f"task=digits&examples=1&browser={BROWSER}", claims={"sub": "bo"}
+    )
+    assert get_next_task(cloud.rounds, page).headers["X-Waits-For"] == "upgrade"
+
+
+def test_an_update_is_checked_in_the_rounds_format(cloud: Cloud) -> None:
+    cloud.open(update_format="int8")
+    first, second = (cloud.ask(who, features="int8").body for who in ("d-1", "d-2"))
+    delta = weights.decode(encode([0.5, -0.25, 0.1, 0, 0.01], SPECS))
+    assert cloud.send("d-1", first, Int8().encode(delta, SPEC, assignment_of(first), 10)).counted
+    assert refused(lambda: cloud.send("d-2", second, update_of(second))) == "update_names_differ"

@@ -126,7 +126,7 @@ def process(monkeypatch: pytest.MonkeyPatch) -> FakeProcess:
 
 @pytest.fixture
 def deployment(monkeypatch: pytest.MonkeyPatch, process: FakeProcess) -> FakeDeployment:
-    return _replace(monkeypatch, "deployment", FakeDeployment(process.events))
+    return _replace(monkeypatch, "embedded", FakeDeployment(process.events))
 
 
 def _replace(monkeypatch: pytest.MonkeyPatch, name: str, fake: Any) -> Any:

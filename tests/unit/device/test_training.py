@@ -72,6 +72,16 @@ def test_a_device_that_trusts_one_mask_keeper_sends_nothing_that_is_not_masked_f
     assert [*weights.decode(client.cloud.counted[0])] == ["masked"]
 
 
+def test_a_ticket_that_requires_an_unknown_feature_is_declined(client: Client):
+    done = client.start().take_part(client.cloud.open_round(requires=("int2", "int8")))
+    assert (done.state, client.cloud.asked_for) == ("refused", {})
+    assert done.reason == "the round requires int2, which this version of Edgetrain lacks: upgrade it"
+    assert (
+        client.start().take_part(client.cloud.open_round(requires=("int8",), update_format="int8")).state == "counted"
+    )
+    assert "int8//scales" in weights.decode(client.cloud.counted[0])
+
+
 def test_a_program_comes_once_and_is_loaded_once(client: Client):
     trainer, rounds = client.start(), [client.cloud.open_round(number) for number in (1, 2)]
     for number, ticket in enumerate(rounds, 1):

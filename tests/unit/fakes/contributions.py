@@ -14,9 +14,9 @@ from edgetrain.api.contributions import Rounds
 from edgetrain.api.get_next_task import get_next_task
 from edgetrain.api.http import Request
 from edgetrain.contracts import TaskSpec, TensorSpec, Ticket, UpdateOffer, UpdateReply
-from edgetrain.device.training import assignment_of
 from edgetrain.federated import weights
 from edgetrain.federated.masking.updates import masked_update
+from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.stores.devices import DeviceStore
 from tests.unit.fakes.stores import MemoryStore
 

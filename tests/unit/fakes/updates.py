@@ -9,7 +9,7 @@ import numpy as np
 
 from edgetrain.contracts import NumberFormat, TensorSpec
 from edgetrain.federated import weights
-from edgetrain.federated.aggregation import TileSum, Update, sum_updates
+from edgetrain.federated.aggregation import TileSum, Update, UpdateRules, sum_updates
 from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.strategies import FedAvg
 from tests.unit.fakes.stores import BytesSource
@@ -79,7 +79,7 @@ def tile(
     weighting: Weighting = "examples",
 ) -> tuple[bytes, TileSum]:
     pieces = Pieces()
-    summed = sum_updates(updates, specs, number_format, weighting, pieces)
+    summed = sum_updates(updates, UpdateRules(specs, number_format), weighting, pieces)
     return bytes(pieces.body), summed
 
 

@@ -18,7 +18,7 @@ from edgetrain.errors import (
     UpdateRefused,
 )
 from edgetrain.federated import number_format
-from edgetrain.federated.aggregation import Update, sum_updates
+from edgetrain.federated.aggregation import Update, UpdateRules, sum_updates
 from edgetrain.federated.bounds import check_values
 from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.strategies import Sums, get_strategy
@@ -233,13 +233,13 @@ def test_a_bad_update_leaves_no_trace(
 def test_an_update_is_read_once_and_three_times_when_one_is_bad() -> None:
     form = number_format.choose(2, B, W)
     good = RecordingSource(encode([1] * SIZE, SPECS))
-    sum_updates([Update("good", 1, good)], SPECS, form, "examples", Pieces())
+    sum_updates([Update("good", 1, good)], UpdateRules(SPECS, form), "examples", Pieces())
     data = len(good.body) - 4 * SIZE
     assert sum(count for offset, count in good.reads if offset >= data) == 4 * SIZE
     good.reads.clear()
     sink = Pieces()
     bad = update("bad", 1, [0] * (SIZE - 1) + [np.nan], SPECS)
-    sum_updates([Update("good", 1, good), bad], SPECS, form, "examples", sink)
+    sum_updates([Update("good", 1, good), bad], UpdateRules(SPECS, form), "examples", sink)
     assert 4 * SIZE < sum(count for offset, count in good.reads if offset >= data) <= 3 * 4 * SIZE
     assert sink.restarts == 1
 
@@ -272,7 +272,7 @@ def test_what_may_be_admitted_is_asked_after_the_tensors() -> None:
             raise UpdateRefused("not this one", client=update.client)
 
     updates = [update(name, 1, [1] * SIZE, SPECS) for name in ("one", "other")]
-    summed = sum_updates(updates, SPECS, form, "examples", Pieces(), admit)
+    summed = sum_updates(updates, UpdateRules(SPECS, form, admit=admit), "examples", Pieces())
     assert summed.accepted == ("one",)
     assert [error.client for error in summed.refused] == ["other"]
 
@@ -319,7 +319,9 @@ def test_an_update_above_the_norm_is_refused_and_the_others_are_summed() -> None
     for bound, accepted in ((4.9, ("good",)), (5.0, ("long", "good"))):
         sink = Pieces()
         source.reads.clear()
-        summed = sum_updates([long, Update("good", 1, source), bad], SPECS, form, "examples", sink, max_norm=bound)
+        summed = sum_updates(
+            [long, Update("good", 1, source), bad], UpdateRules(SPECS, form, max_norm=bound), "examples", sink
+        )
         assert summed.accepted == accepted
         assert (bytes(sink.body) == alone) == (accepted == ("good",))
         assert sink.restarts == 0

@@ -13,6 +13,7 @@ from scipy.spatial.distance import cdist
 from edgetrain.contracts import ROBUST_RULES, StrategySettings
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import combining
+from edgetrain.federated.aggregation import UpdateRules
 from edgetrain.federated.combining import Ranges, combine_updates
 from edgetrain.federated.distances import inner_products, squared_distances
 from edgetrain.federated.input_checks import parse_input
@@ -33,7 +34,9 @@ def combine(name, deltas, parameters=None, *, clients=None, specs=None, statisti
     updates = [update(client, 5, row, specs) for client, row in zip(clients, deltas, strict=True)]
     rule, pieces = get_rule(StrategySettings(name=name, **own)), Pieces()
     parameters = parameters or range(deltas.shape[1])
-    good, refused = combine_updates(updates, specs, FORMAT, rule, parameters, pieces, statistics=statistics)
+    good, refused = combine_updates(
+        updates, UpdateRules(specs, FORMAT, statistics=statistics), rule, parameters, pieces
+    )
     assert (good, refused) == (set(clients), [])
     return np.frombuffer(bytes(pieces.body), "<f8")
 

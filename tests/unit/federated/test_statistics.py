@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from edgetrain import limits
 from edgetrain.errors import UpdateOutOfBounds
 from edgetrain.federated import number_format
-from edgetrain.federated.aggregation import check_update, sum_updates
+from edgetrain.federated.aggregation import UpdateRules, check_update, sum_updates
 from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.strategies import FedAdam, FedAvg, state_names
 from tests.unit.fakes.updates import BytesSource, Pieces, encode, flat, specs_of, update
@@ -28,11 +28,9 @@ def played(strategy):
     partial, model = Pieces(), Pieces()
     summed = sum_updates(
         [update("a", 100, FIRST, SPECS), update("b", 300, SECOND, SPECS)],
-        SPECS,
-        FORMAT,
+        UpdateRules(SPECS, FORMAT, statistics=STATISTICS),
         "examples",
         partial,
-        statistics=STATISTICS,
     )
     assert (summed.accepted, summed.refused) == (("a", "b"), ())
     state = {name: Pieces() for name in state_names(strategy)}
@@ -76,7 +74,7 @@ def test_their_sum_is_that_of_whole_numbers_of_any_length(clients, tiles):
     updates = [update(f"c{number}", n, [change], specs) for number, (n, change) in enumerate(clients)]
     partials = [Pieces() for _ in range(tiles)]
     for number, partial in enumerate(partials):
-        sum_updates(updates[number::tiles], specs, FORMAT, "examples", partial, statistics=[spec.name])
+        sum_updates(updates[number::tiles], UpdateRules(specs, FORMAT, statistics=[spec.name]), "examples", partial)
     model, weight = Pieces(), sum(n for n, _ in clients)
     sources, base = [BytesSource(bytes(partial.body)) for partial in partials], BytesSource(encode([3], specs))
     make_next_model(sources, base, specs, weight, FORMAT, FedAvg(0.5), model.write, statistics=[spec.name])
@@ -115,7 +113,7 @@ def test_a_statistic_may_change_within_the_range_of_the_sums(examples, place, va
     values[place] = value
     sent = update("a", examples, values, SPECS)
     if sentence is None:
-        check_update(sent, SPECS, FORMAT, statistics=STATISTICS)
+        check_update(sent, UpdateRules(SPECS, FORMAT, statistics=STATISTICS))
         return
     with pytest.raises(UpdateOutOfBounds, match=sentence):
-        check_update(sent, SPECS, FORMAT, statistics=STATISTICS)
+        check_update(sent, UpdateRules(SPECS, FORMAT, statistics=STATISTICS))

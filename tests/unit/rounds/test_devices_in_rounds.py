@@ -12,10 +12,10 @@ import pytest
 from edgetrain import keys
 from edgetrain.api.contributions import Rounds
 from edgetrain.contracts import Ticket
-from edgetrain.device.training import assignment_of
 from edgetrain.errors import QuorumNotReached, RequestRefused
 from edgetrain.federated import weights
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
+from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.devices import DynamoDevices
@@ -224,7 +224,7 @@ def test_the_statistics_of_a_device_stay_with_it(mixed: Mixed) -> None:
     mixed.programs = ToyPrograms(CentredProgram())
     mixed.begin(norm_statistics="local")
     first, second = mixed.ticket("d-1"), mixed.ticket("d-2")
-    assert assignment_of(first).norm_statistics == "local"
+    assert assignment_of(first).terms.norm_statistics == "local"
     with pytest.raises(RequestRefused, match="mean has statistics of the client's data") as refused:
         mixed.contributors.contribute(first, lambda ticket: update_of(ticket, CENTRED.weights))
     assert refused.value.code == "update_out_of_bounds"

@@ -5,8 +5,8 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import ClientSettings
+from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.steps import draws_of
 from edgetrain.tasks.compiler.variables import program_variables
 from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, VECTOR, bounded
 from tests.unit.tasks.networks import exported_of

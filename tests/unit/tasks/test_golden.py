@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tools import golden
+from tools import golden, ticket_schema
 
 FOLDER = Path(__file__).parents[3] / "web" / "tests" / "golden"
 #: Tolerances for models on different CPUs, and for everything else, which differs by the last bits of an exponential.
@@ -53,3 +53,7 @@ def test_the_writer_writes_them(tmp_path, vectors):
         file.unlink()
     golden.write(tmp_path)
     assert {path.stem for path in tmp_path.glob("*.json")} == set(vectors)
+
+
+def test_the_web_apps_schema_of_a_ticket_is_current():
+    assert ticket_schema.FILE.read_text() == ticket_schema.source(), "run: python -m tools.ticket_schema"

@@ -5,7 +5,7 @@ import { fields, flag, list, text } from "../checks";
 import { Failure, type Kinds } from "../failures";
 import type { Availability } from "./availability";
 import { type Handwriting, handwritingOf } from "./handwriting";
-import { parseTicket, type Ticket } from "./ticket";
+import { FEATURES, parseTicket, type Ticket } from "./ticket";
 import type { Trained } from "./training";
 
 const KINDS: Kinds = {
@@ -26,7 +26,7 @@ const MOST_UPLOADS = 3;
 export interface NoWork {
   /** Seconds to wait before the next request. */
   readonly seconds: number;
-  /** The reason why this device may not train now: "power", "network" or "idle"; null if no round needs it. */
+  /** The reason why this device may not train now: "power", "network", "idle" or "upgrade"; null if no round needs it. */
   readonly waitsFor: string | null;
 }
 
@@ -53,7 +53,7 @@ export class Contributions {
 
   /** Ask for work. */
   async next(task: string, availability: Availability): Promise<Ticket | NoWork> {
-    const query = new URLSearchParams({ task, browser: this.browser() });
+    const query = new URLSearchParams({ task, browser: this.browser(), features: FEATURES.join() });
     for (const [name, value] of Object.entries(availability)) {
       query.set(name, String(value));
     }
@@ -65,7 +65,7 @@ export class Contributions {
   }
 
   /** Report that this browser is still training. Does nothing during an offer, which reports the same. */
-  async heartbeat({ roundId, ticket }: Ticket): Promise<void> {
+  async heartbeat({ round_id: roundId, ticket }: Ticket): Promise<void> {
     if (!this.#offering) {
       this.#heartbeat = this.api.call(
         `/rounds/${encodeURIComponent(roundId)}/heartbeat`,
@@ -77,9 +77,9 @@ export class Contributions {
   }
 
   /** Offer and upload an update. Returns when the service has accepted it. */
-  async send({ roundId, ticket, privacy }: Ticket, trained: Trained, sha256: string): Promise<void> {
+  async send({ round_id: roundId, ticket, privacy }: Ticket, trained: Trained, sha256: string): Promise<void> {
     const { update, examples, seconds } = trained;
-    const loss = privacy === undefined ? trained.loss : null; // the noise of private runs does not cover it
+    const loss = privacy ? null : trained.loss; // the noise of private runs does not cover it
     const offer = postRequest({ ticket, num_examples: examples, size: update.length, sha256, loss, seconds });
     for (let remaining = MOST_UPLOADS; ; remaining--) {
       const reply = await this.#offer(roundId, offer);

@@ -16,7 +16,7 @@ import type { Trained } from "./training";
 /** The current activity of the learner. */
 export type State =
   | { readonly kind: "asking" }
-  /** `waitsFor` is "power", "network" or "idle" if the device's state does not allow training, otherwise null. */
+  /** `waitsFor` is "power", "network" or "idle" if the device's state does not allow training, "upgrade" if the page is too old, else null. */
   | { readonly kind: "waiting"; readonly waitsFor: string | null }
   /** The service does not respond. The request will be retried. */
   | { readonly kind: "cut-off"; readonly failure: Failure }
@@ -104,7 +104,7 @@ export class Learner {
     const leave = () => roundEnd.abort(signal.reason);
     signal.addEventListener("abort", leave);
     const deadline = setTimeout(() => roundEnd.abort(new Failure("update-late")), ticket.seconds * 1000);
-    const heartbeat = setInterval(() => void this.#sendHeartbeat(ticket, roundEnd), ticket.heartbeatSeconds * 1000);
+    const heartbeat = setInterval(() => void this.#sendHeartbeat(ticket, roundEnd), ticket.heartbeat_seconds * 1000);
     let trained: Trained | null = null;
     try {
       trained = await this.#train(ticket, drawings, roundEnd.signal);
@@ -125,12 +125,12 @@ export class Learner {
   }
 
   async #train(ticket: Ticket, drawings: readonly Drawing[], signal: AbortSignal): Promise<Trained> {
-    const { round, maxExamples } = ticket;
+    const { round, max_examples: maxExamples } = ticket;
     this.listener.changed({ kind: "fetching", round });
     const [program, spec, weights] = await Promise.all([
-      this.#cachedFile(ticket.program),
-      this.#cachedFile(ticket.spec),
-      downloadChecked(ticket.weights),
+      this.#cachedFile({ name: "program", ...ticket.program }),
+      this.#cachedFile({ name: "spec", ...ticket.spec }),
+      downloadChecked({ name: "weights", ...ticket.weights }),
     ]);
     const current = handwritingIn(spec); // the task's description may have changed since the page loaded it
     const examples = examplesOf(knownDrawings(drawings, current, maxExamples), current);

@@ -1,9 +1,10 @@
 /** Secure aggregation (docs/secure_aggregation.md): converts an update to integers and masks them, like `edgetrain/federated/masking/`. */
 
 import { toBase64 } from "../base64";
-import { type Fields, fields, number, text, Unexpected } from "../checks";
+import { Unexpected } from "../checks";
 import type { Tensor } from "./safetensors";
 import { ascii, seal } from "./seal";
+import type { NumberFormat, Ticket } from "./ticket";
 
 const SEED_BYTES = 32;
 /** Integers are added in words of 16 bits. */
@@ -29,24 +30,21 @@ export interface Masks {
   readonly noise?: number;
 }
 
-/** Read the ticket's `masks` (`value`) and `number_format` (`format`). Throws `Unexpected`. */
-export function parseMasks(value: unknown, format: Fields): Masks {
-  const masks = fields(value, "masks");
-  const of = (name: string) => number(format[name], `number_format.${name}`);
-  const size = of("masked_bytes");
-  if (size !== 6 && size !== 8) {
-    throw new Unexpected(`number_format.masked_bytes is ${size}`);
+/** Combine a ticket's `masks` and `number_format`. Throws `Unexpected` if the format is not one for masks. */
+export function masksOf(masks: NonNullable<Ticket["masks"]>, format: NumberFormat): Masks {
+  if (format.masked_bytes !== 6 && format.masked_bytes !== 8) {
+    throw new Unexpected(`number_format.masked_bytes is ${format.masked_bytes}`);
   }
   return {
-    keeper: Uint8Array.from(atob(text(masks["keeper"], "masks.keeper")), (letter) => letter.charCodeAt(0)),
-    nonce: text(masks["nonce"], "masks.nonce"),
-    fewest: number(masks["fewest"], "masks.fewest"),
-    uniform: masks["weighting"] === "uniform",
-    size,
-    fractionBits: of("fraction_bits"),
-    maxAbsDelta: of("max_abs_delta"),
-    cohortSize: of("cohort_size"),
-    ...(format["masked_noise"] === undefined ? {} : { noise: of("masked_noise") }),
+    keeper: Uint8Array.from(atob(masks.keeper), (letter) => letter.charCodeAt(0)),
+    nonce: masks.nonce,
+    fewest: masks.fewest,
+    uniform: masks.weighting === "uniform",
+    size: format.masked_bytes,
+    fractionBits: format.fraction_bits,
+    maxAbsDelta: format.max_abs_delta,
+    cohortSize: format.cohort_size,
+    ...(format.masked_noise ? { noise: format.masked_noise } : {}),
   };
 }
 
@@ -100,10 +98,10 @@ export async function maskedNumbers(
 /** Return a new seed, and the same seed encrypted for the mask keeper, bound to this client's update in this round. */
 export async function newSeed(
   masks: Masks,
-  { runId, round, client }: { readonly runId: string; readonly round: number; readonly client: string },
+  { run_id, round, client }: Pick<Ticket, "run_id" | "round" | "client">,
 ): Promise<{ readonly seed: Uint8Array<ArrayBuffer>; readonly sealed: string }> {
   const seed = crypto.getRandomValues(new Uint8Array(SEED_BYTES));
-  const context = ["edgetrain mask", masks.nonce, runId, round, client, masks.fewest, masks.noise ?? []]
+  const context = ["edgetrain mask", masks.nonce, run_id, round, client, masks.fewest, masks.noise ?? []]
     .flat()
     .join("/");
   return { seed, sealed: toBase64(await seal(seed, masks.keeper, ascii(context))) };

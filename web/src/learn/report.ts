@@ -40,7 +40,7 @@ export class Report {
     if (trained === null) {
       return;
     }
-    if (this.#open?.run === ticket.runId) {
+    if (this.#open?.run === ticket.run_id) {
       this.#open.cell.textContent = percent(trained.before);
     }
     const row = document.createElement("tr");
@@ -52,7 +52,7 @@ export class Report {
       after,
     );
     this.#rounds.prepend(row);
-    this.#open = { run: ticket.runId, cell: after };
+    this.#open = { run: ticket.run_id, cell: after };
     if (failure === null) {
       this.#showSent(trained);
     }

@@ -10,7 +10,6 @@ import { fields, list, number, text, Unexpected } from "../checks";
 const LENGTH_BYTES = 8;
 const METADATA = "__metadata__";
 const DTYPE = "F32";
-const BYTES = "U8";
 
 export interface Tensor {
   readonly name: string;
@@ -22,7 +21,7 @@ export interface Tensor {
 export interface ByteTensor {
   readonly name: string;
   readonly shape: readonly number[];
-  readonly values: Uint8Array;
+  readonly values: Uint8Array | Int8Array;
 }
 
 /** Return the file's content. The tensors keep their order. */
@@ -39,7 +38,7 @@ export function encode(
   for (const { name, shape, values } of tensors) {
     const begin = end;
     end += values.byteLength;
-    const dtype = values instanceof Uint8Array ? BYTES : DTYPE;
+    const dtype = values instanceof Float32Array ? DTYPE : values instanceof Int8Array ? "I8" : "U8";
     entries.push(`${ascii(name)}:{"dtype":"${dtype}","shape":[${shape.join()}],"data_offsets":[${begin},${end}]}`);
   }
   // The JSON is built as text, because an object would put names that are integers first.

@@ -1,21 +1,7 @@
 /** Trains a client in batches, like `edgetrain/runtime/steps.py` and `program.py`, which have the equations. */
 
 import type { Draws } from "./draws";
-
-/** A client's settings for training (`ClientSettings` in `edgetrain/contracts/tasks.py`). */
-export interface Settings {
-  readonly epochs: number;
-  readonly steps: number | null;
-  readonly batchSize: number;
-  readonly fullBatch: boolean;
-  readonly shuffle: boolean;
-  readonly optimizer: "sgd" | "adam";
-  readonly learningRate: number;
-  readonly proximalMu: number;
-  readonly clipNorm: number | null;
-  /** True if the global model and the update also have Adam's second moments (`edgetrain/federated/moments.py`). */
-  readonly sharedMoments: boolean;
-}
+import type { Settings } from "./ticket";
 
 /** The second moments with which a client begins round `round`: the root for each learned tensor. */
 export interface Moments {
@@ -97,24 +83,24 @@ export async function train(
 
 /** Yield the row numbers of each batch. The last batch of an epoch may be smaller. */
 function* batches(examples: number, settings: Settings, draws: Draws): Generator<Int32Array> {
-  const { fullBatch, shuffle, batchSize } = settings;
+  const { full_batch, shuffle, batch_size } = settings;
   const inOrder = () => Int32Array.from({ length: examples }, (_, row) => row);
-  if (fullBatch) {
+  if (full_batch) {
     yield inOrder();
     return;
   }
   const all = stepsOf(examples, settings);
   for (let count = 0; count < all; ) {
     const order = shuffle ? draws.permutation(examples) : inOrder();
-    for (let begin = 0; begin < examples && count < all; begin += batchSize) {
-      yield order.subarray(begin, begin + batchSize);
+    for (let begin = 0; begin < examples && count < all; begin += batch_size) {
+      yield order.subarray(begin, begin + batch_size);
       count += 1;
     }
   }
 }
 
-function stepsOf(examples: number, { fullBatch, steps, epochs, batchSize }: Settings): number {
-  return fullBatch ? 1 : (steps ?? epochs * Math.ceil(examples / batchSize));
+function stepsOf(examples: number, { full_batch, steps, epochs, batch_size }: Settings): number {
+  return full_batch ? 1 : (steps ?? epochs * Math.ceil(examples / batch_size));
 }
 
 /** Change the weights by one step for these examples, and return their mean loss. */
@@ -127,7 +113,7 @@ async function takeStep(
   adam: Adam | null,
   draws: Draws,
 ): Promise<number> {
-  const scale = adam === null ? settings.learningRate : 1;
+  const scale = adam === null ? settings.learning_rate : 1;
   const sums = weights.map((tensor) => new Float32Array(tensor.length));
   let loss = 0;
   for (let begin = 0; begin < rows.length; begin += program.batch) {
@@ -140,18 +126,18 @@ async function takeStep(
     }
   }
   const learned = sums.filter((_, index) => program.isLearned(index));
-  if (settings.proximalMu > 0) {
-    const pull = Math.fround(scale * settings.proximalMu);
+  if (settings.proximal_mu > 0) {
+    const pull = Math.fround(scale * settings.proximal_mu);
     for (const [index, sum] of sums.entries()) {
       if (program.isLearned(index)) {
         addProximal(sum, weights[index] as Float32Array, base[index] as Float32Array, pull);
       }
     }
   }
-  if (settings.clipNorm !== null) {
-    clip(learned, scale * settings.clipNorm);
+  if (settings.clip_norm !== null) {
+    clip(learned, scale * settings.clip_norm);
   }
-  adam?.toSteps(learned, settings.learningRate);
+  adam?.toSteps(learned, settings.learning_rate);
   for (const [index, sum] of sums.entries()) {
     subtract(weights[index] as Float32Array, sum);
   }

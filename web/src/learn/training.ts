@@ -1,11 +1,11 @@
 /** Trains the global model on the drawings, and creates the update, like `edgetrain/rounds/train_client.py`. */
 
 import { Draws } from "./draws";
+import { encodeUpdate, UpdateTooLarge } from "./formats";
 import type { Examples } from "./handwriting";
-import { maskedNumbers, newSeed } from "./masks";
 import { protect } from "./privacy";
 import { Program, parseProgramSpec } from "./program";
-import { decode, encode, type Tensor } from "./safetensors";
+import { decode, type Tensor } from "./safetensors";
 import { withOwnStatistics } from "./statistics";
 import { normOf, type Step, subtract, train } from "./steps";
 import type { Ticket } from "./ticket";
@@ -14,6 +14,8 @@ import type { Ticket } from "./ticket";
 export const BARS = 15;
 /** Prefix of the tensors with Adam's second moments (`MOMENTS` in `edgetrain/contracts/tasks.py`). */
 const MOMENTS = "adam//";
+/** Statistics have the magnitude of the data, and may exceed the bound of weights by this factor (`edgetrain/federated/large_numbers.py`). */
+const SUMMED = 2 ** 50;
 
 export interface Job {
   readonly ticket: Ticket;
@@ -49,19 +51,17 @@ export interface Trained {
   readonly after: number;
 }
 
-/** The round would refuse the update, so it is not sent. */
-export class UpdateTooLarge extends Error {}
-
 /** Run a job. Calls `onStep` after each step. LiteRT has to be loaded already.
  *
  * Throws `UpdateTooLarge`, `Diverged`, or `Unexpected` if the files are invalid.
  */
 export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Trained> {
   const { ticket, examples } = job;
+  const keepsStatistics = ticket.norm_statistics === "local";
   const started = performance.now();
   const spec = parseProgramSpec(JSON.parse(new TextDecoder().decode(job.spec)));
   const tensors = decode(job.weights);
-  const moments = (ticket.settings.sharedMoments ? spec.weights : [])
+  const moments = (ticket.settings.shared_moments ? spec.weights : [])
     .filter(({ name }) => !spec.statistics.includes(name))
     .map(({ name, shape }) => ({ name: MOMENTS + name, shape }));
   const exchanged = [...spec.weights, ...moments];
@@ -79,7 +79,7 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
     const accuracy = async (weights: readonly Float32Array[]) => {
       const withStatistics = () =>
         withOwnStatistics(program, weights, examples.y.length, new Draws(0, 0, ticket.client));
-      return program.accuracy(ticket.keepsStatistics ? await withStatistics() : weights);
+      return program.accuracy(keepsStatistics ? await withStatistics() : weights);
     };
     const before = await accuracy(base);
     const draws = new Draws(ticket.seed, ticket.round, ticket.client);
@@ -89,28 +89,28 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
     const trained = [...outcome.weights, ...outcome.roots];
     const delta = exchanged.map(({ name, shape }, index): Tensor => {
       const values = trained[index] as Float32Array;
-      if (ticket.keepsStatistics && !program.isLearned(index)) {
+      if (keepsStatistics && !program.isLearned(index)) {
         values.fill(0);
       } else {
         subtract(values, global[index] as Float32Array);
       }
       return { name, shape, values };
     });
-    if (ticket.privacy !== undefined) {
-      const isKept = (index: number) => ticket.keepsStatistics && !program.isLearned(index);
+    const { max_abs_delta: maxAbsDelta, fraction_bits: bits } = ticket.number_format;
+    if (ticket.privacy) {
+      const isKept = (index: number) => keepsStatistics && !program.isLearned(index);
+      const { clip_norm: clipNorm, noise_multiplier: noiseMultiplier } = ticket.privacy;
       const changed = delta.map(({ values }) => values);
-      protect(changed, ticket.privacy, isKept, ticket.maxAbsDelta);
+      protect(changed, { clipNorm, noiseMultiplier, step: 2 ** -bits }, isKept, maxAbsDelta);
     }
     const sent = delta.map(sentTensor);
-    const room = ticket.maxSummed / examples.y.length; // statistics have the magnitude of the data, so their limit is larger
-    const excessive = sent.find(
-      ({ name, most }) =>
-        !(most <= (spec.statistics.includes(name) || name.startsWith(MOMENTS) ? room : ticket.maxAbsDelta)),
-    );
+    const statistics = [...spec.statistics, ...moments.map(({ name }) => name)];
+    const room = (maxAbsDelta * SUMMED) / examples.y.length;
+    const excessive = sent.find(({ name, most }) => !(most <= (statistics.includes(name) ? room : maxAbsDelta)));
     checkBounds(excessive, normOf(delta.map(({ values }) => values)), ticket);
     return {
-      update: await encoded(delta, ticket, spec.statistics, examples.y.length),
-      masked: ticket.masks !== undefined,
+      update: await encodeUpdate({ tensors: delta, statistics, examples: examples.y.length }, ticket),
+      masked: Boolean(ticket.masks),
       sent,
       examples: examples.y.length,
       loss: outcome.loss,
@@ -123,43 +123,18 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
   }
 }
 
-/** Encode the update as a file, masked if the round uses secure aggregation. */
-async function encoded(
-  delta: readonly Tensor[],
-  ticket: Ticket,
-  statistics: readonly string[],
-  examples: number,
-): Promise<Uint8Array<ArrayBuffer>> {
-  const metadata = metadataOf(ticket, examples);
-  if (ticket.masks === undefined) {
-    return encode(delta, metadata);
-  }
-  const { seed, sealed } = await newSeed(ticket.masks, ticket);
-  const values = await maskedNumbers(delta, statistics, examples, ticket.masks, seed);
-  if (values === null) {
-    throw new UpdateTooLarge("a statistic changed by more than a masked sum has room for");
-  }
-  return encode([{ name: "masked", shape: [values.length], values }], { ...metadata, mask_seed: sealed });
-}
-
 /** Throw `UpdateTooLarge` if the service would refuse the update. Updates are scaled down only in private runs. */
-function checkBounds(excessive: SentTensor | undefined, norm: number, { maxUpdateNorm }: Ticket): void {
+function checkBounds(
+  excessive: SentTensor | undefined,
+  norm: number,
+  { max_update_norm: maxUpdateNorm }: Ticket,
+): void {
   if (excessive !== undefined) {
     throw new UpdateTooLarge(`${excessive.name} changed by ${excessive.most}: expected less`);
   }
   if (maxUpdateNorm !== null && !(norm <= maxUpdateNorm)) {
     throw new UpdateTooLarge(`the update's norm is ${norm}: expected at most ${maxUpdateNorm}`);
   }
-}
-
-function metadataOf({ runId, round, client, weights }: Ticket, examples: number): Record<string, string> {
-  return {
-    run_id: runId,
-    round: String(round),
-    client,
-    base_sha256: weights.sha256,
-    num_examples: String(examples),
-  };
 }
 
 /** Summarise a tensor. If it contains NaN, `most` is NaN. */

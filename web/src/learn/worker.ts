@@ -1,9 +1,10 @@
 /** The worker that trains, so that the page is not blocked. It is a classic worker, like `src/device/worker.ts`. */
 
 import { RuntimeFailed, startRuntime } from "../device/runtime";
+import { UpdateTooLarge } from "./formats";
 import type { WorkerMessage } from "./messages";
 import { Diverged } from "./steps";
-import { type Job, runJob, UpdateTooLarge } from "./training";
+import { type Job, runJob } from "./training";
 
 self.addEventListener("message", (event: MessageEvent<Job>) => {
   void answer(event.data).then((message) => {

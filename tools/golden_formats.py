@@ -1,4 +1,4 @@
-"""Golden vectors of masked updates: a browser's numbers and mask are Python's."""
+"""Golden vectors of masked and of rounded updates: a browser's bytes are Python's."""
 
 import base64
 from typing import Any, Final
@@ -7,6 +7,9 @@ import numpy as np
 
 from edgetrain.contracts import ClientSettings, MaskedBytes, NumberFormat, TaskSpec, TensorSpec
 from edgetrain.federated.masking.updates import masked_numbers
+from edgetrain.federated.protocol.assignment import Assignment
+from edgetrain.federated.protocol.formats import Int8
+from tools.golden_training import golden_terms
 
 SEED: Final = bytes(range(32))
 WEIGHTS: Final = (
@@ -19,19 +22,21 @@ DELTA: Final = {"kernel": [0.0, 0.25, -0.25, 8.0, -8.0, 2.0**-28], "mean": [-1.5
 SIZES: Final[tuple[tuple[MaskedBytes, int, bool], ...]] = ((6, 27, False), (8, 28, True))
 
 
+SPEC: Final = TaskSpec(
+    task="golden",
+    title="Golden",
+    model="none",
+    program_batch=1,
+    x=WEIGHTS[0],
+    y=(),
+    weights=WEIGHTS,
+    loss="own",
+    client=ClientSettings(),
+)
+
+
 def masks_cases() -> list[dict[str, Any]]:
     """Return masked updates as bytes, for both sizes of numbers, with and without weights and statistics."""
-    spec = TaskSpec(
-        task="golden",
-        title="Golden",
-        model="none",
-        program_batch=1,
-        x=WEIGHTS[0],
-        y=(),
-        weights=WEIGHTS,
-        loss="own",
-        client=ClientSettings(),
-    )
     delta = {name: np.array(values, np.float32) for name, values in DELTA.items()}
     cases = []
     for size, bits, uniform in SIZES:
@@ -41,7 +46,7 @@ def masks_cases() -> list[dict[str, Any]]:
                 cohort_size=5, max_abs_delta=8.0, max_examples=1024, fraction_bits=bits, masked_bytes=size
             )
             found = masked_numbers(
-                shown, spec.model_copy(update={"statistics": statistics}), form, 1 if uniform else 37, SEED
+                shown, SPEC.model_copy(update={"statistics": statistics}), form, 1 if uniform else 37, SEED
             )
             cases.append(
                 {
@@ -57,4 +62,21 @@ def masks_cases() -> list[dict[str, Any]]:
                     "expected": base64.b64encode(found.tobytes()).decode(),
                 }
             )
+    return cases
+
+
+def int8_cases() -> list[dict[str, Any]]:
+    """Return whole files in the format int8, with and without statistics."""
+    rng = np.random.default_rng(0)
+    delta = {tensor.name: rng.normal(size=tensor.shape).astype(np.float32) / 50 for tensor in WEIGHTS}
+    delta["bias"][:] = 0
+    terms = golden_terms(3, ClientSettings(), 7).model_copy(update={"run_id": "digits-1"})
+    tensors = [
+        {"name": name, "shape": list(part.shape), "values": part.ravel().tolist()} for name, part in delta.items()
+    ]
+    cases = []
+    for statistics in ((), ("mean",)):
+        spec = SPEC.model_copy(update={"statistics": statistics})
+        body = Int8().encode(delta, spec, Assignment(terms, "browser-0f", "ab" * 32), 37)
+        cases.append({"statistics": list(statistics), "tensors": tensors, "expected": base64.b64encode(body).decode()})
     return cases

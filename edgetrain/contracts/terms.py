@@ -1,0 +1,53 @@
+"""The terms of a round: everything that a client must know to make its update, and that the update is checked against."""
+
+from typing import Any
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, Identifier, RoundNumber
+from edgetrain.contracts.masks import Masks
+from edgetrain.contracts.privacy import ClientPrivacy
+from edgetrain.contracts.records import NumberFormat
+from edgetrain.contracts.run_input import UpdateFormatName
+from edgetrain.contracts.tasks import ClientSettings, NormStatistics
+
+
+class RoundTerms(Contract):
+    """The same for functions, devices, browsers and simulations. `settings` have the round's own learning rate."""
+
+    run_id: Identifier
+    round: RoundNumber
+    task: Identifier
+    settings: ClientSettings
+    number_format: NumberFormat = Field(
+        description="Fixed-point format of the round. No number of an update may exceed `max_abs_delta` in magnitude."
+    )
+    max_examples: int = Field(ge=1, description="Maximum number of examples that a device or browser may train on.")
+    max_update_norm: float | None = Field(
+        description="Maximum Euclidean norm of the update; null if there is no limit."
+    )
+    norm_statistics: NormStatistics = Field(
+        default="average",
+        exclude_if=lambda kept: kept == "average",
+        description="`local`: send zeros for the weights that the spec lists under `statistics`.",
+    )
+    privacy: ClientPrivacy | None = Field(
+        default=None,
+        exclude_if=lambda privacy: privacy is None,
+        description="Scale the update down to `clip_norm` if its norm is larger, add noise if `noise_multiplier` is set, and send no loss.",
+    )
+    masks: Masks | None = Field(
+        default=None,
+        exclude_if=lambda masks: masks is None,
+        description="With secure aggregation: the settings for masking the update (docs/secure_aggregation.md). Never send it unmasked.",
+    )
+    update_format: UpdateFormatName = Field(
+        default="float32",
+        exclude_if=lambda name: name == "float32",
+        description="Encoding of an update without masks (docs/protocol.md).",
+    )
+    seed: int = Field(description="Seed for the order of the examples, and for stochastic rounding.")
+
+    def terms(self) -> dict[str, Any]:
+        """Return the fields of `RoundTerms`, for a message that includes them."""
+        return {name: getattr(self, name) for name in RoundTerms.model_fields}

@@ -1,0 +1,37 @@
+"""The features that a round requires of its clients, so that no client gets work that it would misread."""
+
+from collections.abc import Collection
+from typing import Final, get_args
+
+from edgetrain.contracts import ClientSettings, OptimizerName, RoundTerms, UpdateFormatName
+
+#: What every client has known from the first version on. Anything else is a feature of the same name.
+FIRST_SETTINGS: Final = frozenset(
+    {"epochs", "steps", "batch_size", "full_batch", "shuffle", "optimizer", "learning_rate", "schedule"}
+    | {"proximal_mu", "clip_norm"}
+)
+FIRST_CHOICES: Final = frozenset({"sgd", "adam", "float32"})
+#: The features of programs that were written before clients named theirs.
+EARLIER_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
+#: The features of this version's clients in Python.
+FEATURES: Final = frozenset(
+    {*EARLIER_FEATURES, *ClientSettings.model_fields, *get_args(OptimizerName), *get_args(UpdateFormatName)}
+    - FIRST_SETTINGS
+    - FIRST_CHOICES
+)
+
+
+def required_features(terms: RoundTerms) -> tuple[str, ...]:
+    """Return the features that a client needs for these terms, sorted. A later setting is left out of JSON while it has its default."""
+    used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
+    settings = terms.settings.model_dump().keys() - FIRST_SETTINGS
+    choices = {terms.settings.optimizer, terms.update_format} - FIRST_CHOICES
+    return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))
+
+
+def declining(required: Collection[str]) -> str | None:
+    """Return why a client of this version declines work that requires these features, or None if it has all of them."""
+    lacking = sorted(set(required) - FEATURES)
+    if not lacking:
+        return None
+    return f"the round requires {', '.join(lacking)}, which this version of Edgetrain lacks: upgrade it"

@@ -1,0 +1,172 @@
+"""The formats of updates. Each encodes an update, bounds its size, checks it, and sums many of them exactly."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, Protocol
+
+from edgetrain import limits
+from edgetrain.contracts import MaskedBytes, Masks, RoundTerms, TaskSpec, UpdateFormatName
+from edgetrain.federated import headers, weights
+from edgetrain.federated.aggregation import (
+    AddScaled,
+    Float32,
+    Reader,
+    Sink,
+    TileSum,
+    Update,
+    UpdateRules,
+    Weighting,
+    check_update,
+    open_float32,
+    sum_updates,
+)
+from edgetrain.federated.bounds import kept_by_clients
+from edgetrain.federated.masking.summing import open_masked, sum_masked
+from edgetrain.federated.protocol.assignment import Assignment
+from edgetrain.federated.protocol.int8 import Int8Reader, quantised
+
+Delta = Mapping[str, Float32]
+#: The purpose of the random numbers for stochastic rounding.
+ROUNDING: Final = "/rounding"
+
+
+class UpdateFormat(Protocol):
+    """The encoding of updates. `spec` is always that of the exchanged tensors (`TaskSpec.exchanged`)."""
+
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:
+        """Return the file that a client sends."""
+        ...
+
+    def max_size(self, model_bytes: int) -> int:
+        """Return a size that no update's file exceeds, if that of the global model has `model_bytes`."""
+        ...
+
+    def check(self, update: Update, rules: UpdateRules) -> None:
+        """Raise `UpdateRefused` if `sum` would refuse the update."""
+        ...
+
+    def sum(
+        self,
+        updates: Sequence[Update],
+        rules: UpdateRules,
+        weighting: Weighting,
+        sink: Sink,
+        ahead: int,
+        add: AddScaled,
+        /,
+    ) -> TileSum:
+        """Write the exact sum of the valid updates, as `sum_updates` does."""
+        ...
+
+
+class Plain:
+    """The global model's tensors as float32. A format whose numbers can be read as float32 is derived from this one."""
+
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:  # noqa: ARG002
+        """See `UpdateFormat`."""
+        return weights.encode(delta, assignment.metadata(examples))
+
+    def max_size(self, model_bytes: int) -> int:
+        """See `UpdateFormat`."""
+        return model_bytes + limits.UPDATE_HEADER_BYTES
+
+    def expected_size(self, spec: TaskSpec) -> int:
+        """Return the size of an update without its header, for plans."""
+        return spec.model_bytes
+
+    def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
+        """Check an update's tensors, and return its numbers: for checks, sums and robust rules."""
+        return open_float32(update, header, rules)
+
+    def check(self, update: Update, rules: UpdateRules) -> None:
+        """See `UpdateFormat`."""
+        check_update(update, rules)
+
+    def sum(
+        self,
+        updates: Sequence[Update],
+        rules: UpdateRules,
+        weighting: Weighting,
+        sink: Sink,
+        ahead: int,
+        add: AddScaled,
+        /,
+    ) -> TileSum:
+        """See `UpdateFormat`."""
+        return sum_updates(updates, rules, weighting, sink, ahead=ahead, add=add)
+
+
+class Int8(Plain):
+    """One byte for each weight (`edgetrain.federated.protocol.int8`)."""
+
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:
+        """See `UpdateFormat`."""
+        tensors = quantised(delta, spec.weights, spec.statistics, assignment.draws(ROUNDING))
+        return weights.encode(tensors, assignment.metadata(examples))
+
+    def expected_size(self, spec: TaskSpec) -> int:
+        """See `Plain`."""
+        return sum(4 * tensor.size if tensor.name in spec.statistics else 4 + tensor.size for tensor in spec.weights)
+
+    def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
+        """See `Plain`."""
+        return Int8Reader(update, header, rules)
+
+
+@dataclass(frozen=True)
+class Masked:
+    """Integers of `size` bytes with a mask (`edgetrain.federated.masking`). Only their sum can be read."""
+
+    masks: Masks
+    size: MaskedBytes
+
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:
+        """See `UpdateFormat`."""
+        # Imported late: functions without secure aggregation lack `cryptography`.
+        from edgetrain.federated.masking.updates import masked_update
+
+        return masked_update(delta, spec, assignment.terms.number_format, self.masks, assignment.metadata(examples))
+
+    def max_size(self, model_bytes: int) -> int:
+        """See `UpdateFormat`. A statistic's four bytes become two integers."""
+        return model_bytes * self.size // 2 + limits.UPDATE_HEADER_BYTES
+
+    def check(self, update: Update, rules: UpdateRules) -> None:
+        """See `UpdateFormat`."""
+        open_masked(update, rules, self.size)
+
+    def sum(
+        self,
+        updates: Sequence[Update],
+        rules: UpdateRules,
+        weighting: Weighting,
+        sink: Sink,
+        ahead: int,
+        _add: AddScaled,
+        /,
+    ) -> TileSum:
+        """See `UpdateFormat`."""
+        return sum_masked(updates, rules, self.size, weighting, sink, ahead=ahead)
+
+
+#: The values of a run's `update_format`.
+FORMATS: Final[Mapping[UpdateFormatName, Plain]] = {"float32": Plain(), "int8": Int8()}
+
+
+def update_format_of(terms: RoundTerms) -> UpdateFormat:
+    """Return the format of a round's updates."""
+    if terms.masks is None:
+        return FORMATS[terms.update_format]
+    return Masked(terms.masks, terms.number_format.masked_bytes or 8)
+
+
+def rules_of(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> UpdateRules:
+    """Return the rules for a round's updates, which began with the global model that has this SHA-256."""
+
+    def admit(header: headers.Header, update: Update) -> None:
+        """Check that the update was made for this round, from this base, by this client, and from as many examples as its receipt says."""
+        expected = Assignment(terms, update.client, base_sha256).metadata(update.num_examples)
+        headers.check_metadata(header, expected, client=update.client)
+
+    kept, reader = kept_by_clients(spec, terms.norm_statistics), FORMATS[terms.update_format].open_reader
+    return UpdateRules(spec.weights, terms.number_format, admit, terms.max_update_norm, spec.statistics, kept, reader)

@@ -1,0 +1,98 @@
+"""Updates with one byte for each weight, rounded stochastically.
+
+A tensor is q * s, with integers q from -127 to 127 and one scale s, the smallest power of two that has room for it. A number d becomes
+q = floor(d / s + u), with u uniform in [0, 1), so its expected value is d (Alistarh et al., "QSGD", 2017, section 3.1). Statistics stay
+float32: a variance must not fall below zero.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from math import frexp
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import TensorSpec
+from edgetrain.federated.aggregation import Float32, Update, UpdateRules
+from edgetrain.federated.bounds import BLOCK
+from edgetrain.federated.headers import Header, check_tensors
+from edgetrain.federated.weights import chunks
+
+#: The tensor with the scales of all int8 tensors, in the model's order.
+SCALES: Final = "int8//scales"
+LARGEST: Final = 127
+#: Far below the steps of the sums, and far above the smallest float32.
+SMALLEST_SCALE: Final = 2.0**-100
+
+
+def scale_of(largest: float) -> float:
+    """Return the smallest power of two with which the integers reach a number of this magnitude."""
+    if largest <= LARGEST * SMALLEST_SCALE:
+        return SMALLEST_SCALE
+    scale = 2.0 ** (frexp(largest)[1] - LARGEST.bit_length())
+    return scale if largest <= LARGEST * scale else 2 * scale
+
+
+def quantised(
+    delta: Mapping[str, Float32], specs: Sequence[TensorSpec], statistics: Collection[str], rng: np.random.Generator
+) -> dict[str, npt.NDArray[Any]]:
+    """Return the tensors of an update's file, those of float32 first. `delta` must be finite."""
+    scales, rounded = [], {}
+    for spec in specs:
+        if spec.name in statistics:
+            continue
+        values, integers = delta[spec.name].reshape(-1), np.empty(spec.size, np.int8)
+        scales.append(scale_of(float(max(values.max(initial=0), -values.min(initial=0)))))
+        for start, stop in chunks(spec.size, BLOCK):
+            steps = values[start:stop].astype(np.float64) / scales[-1]
+            integers[start:stop] = np.floor(steps + rng.random(stop - start, np.float32))
+        rounded[spec.name] = integers.reshape(spec.shape)
+    exact = {spec.name: delta[spec.name] for spec in specs if spec.name in statistics}
+    return {SCALES: np.array(scales, np.float32), **exact, **rounded}
+
+
+class Int8Reader:
+    """Reads an update in this format as float32. A scale that is not finite, or too large, shows in the numbers."""
+
+    def __init__(self, update: Update, header: Header, rules: UpdateRules) -> None:
+        """Check the tensors, and read the scales.
+
+        Raises:
+            UpdateRefused: the update has other tensors.
+        """
+        rounded = [spec.name for spec in rules.specs if spec.name not in rules.statistics]
+        stored = [
+            spec if spec.name in rules.statistics else spec.model_copy(update={"dtype": "int8"}) for spec in rules.specs
+        ]
+        check_tensors(header, [TensorSpec(name=SCALES, shape=(len(rounded),)), *stored], client=update.client)
+        begins, scales = {tensor.name: tensor.begin for tensor in header.tensors}, np.empty(len(rounded), "<f4")
+        if rounded:
+            update.source.read_into(begins[SCALES], scales.data.cast("B"))
+        scale_by_name = dict(zip(rounded, scales, strict=True))
+        self._source = update.source
+        #: For each tensor in the model's order: its size, its first byte, and its scale unless it is float32.
+        self._tensors = [(spec.size, begins[spec.name], scale_by_name.get(spec.name)) for spec in rules.specs]
+
+    def read(self, start: int, into: Float32) -> None:
+        """Fill `into` with the parameters from `start` on. Neighbours in the file are read in one request."""
+        ranges: list[tuple[int, int, Float32, np.float32 | None]] = []
+        first = 0
+        for size, begin, scale in self._tensors:
+            low, high, width = max(first, start), min(first + size, start + len(into)), 4 if scale is None else 1
+            if low < high:
+                at = begin + width * (low - first)
+                ranges.append((at, at + width * (high - low), into[low - start : high - start], scale))
+            first += size
+        ranges.sort(key=lambda part: part[0])
+        breaks = [place for place in range(1, len(ranges)) if ranges[place][0] != ranges[place - 1][1]]
+        for low, high in zip([0, *breaks], [*breaks, len(ranges)], strict=True):
+            self._read_together(ranges[low:high])
+
+    def _read_together(self, ranges: Sequence[tuple[int, int, Float32, np.float32 | None]]) -> None:
+        offset = ranges[0][0]
+        body = np.empty(ranges[-1][1] - offset, np.int8)
+        self._source.read_into(offset, body.data.cast("B"))
+        with np.errstate(all="ignore"):
+            for begin, end, into, scale in ranges:
+                part = body[begin - offset : end - offset]
+                into[:] = part.view("<f4") if scale is None else part.astype(np.float32) * scale

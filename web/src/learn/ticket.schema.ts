@@ -1,0 +1,401 @@
+/** `Ticket` of `edgetrain/contracts/tickets.py`. `python -m tools.ticket_schema` writes this file. */
+
+// biome-ignore format: generated
+export const TICKET = {
+ "type": "object",
+ "required": [
+  "run_id",
+  "round",
+  "task",
+  "settings",
+  "number_format",
+  "max_examples",
+  "max_update_norm",
+  "seed",
+  "ticket",
+  "round_id",
+  "client",
+  "program",
+  "spec",
+  "weights",
+  "deadline",
+  "seconds",
+  "heartbeat_seconds"
+ ],
+ "properties": {
+  "run_id": {
+   "type": "string"
+  },
+  "round": {
+   "type": "integer"
+  },
+  "task": {
+   "type": "string"
+  },
+  "settings": {
+   "type": "object",
+   "required": [
+    "epochs",
+    "steps",
+    "batch_size",
+    "full_batch",
+    "shuffle",
+    "optimizer",
+    "learning_rate",
+    "schedule",
+    "proximal_mu",
+    "clip_norm"
+   ],
+   "properties": {
+    "epochs": {
+     "type": "integer"
+    },
+    "steps": {
+     "anyOf": [
+      {
+       "type": "integer"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "batch_size": {
+     "type": "integer"
+    },
+    "full_batch": {
+     "type": "boolean"
+    },
+    "shuffle": {
+     "type": "boolean"
+    },
+    "optimizer": {
+     "type": "string",
+     "enum": [
+      "sgd",
+      "adam"
+     ]
+    },
+    "learning_rate": {
+     "type": "number"
+    },
+    "schedule": {
+     "anyOf": [
+      {
+       "type": "object",
+       "required": [
+        "name",
+        "final",
+        "gamma",
+        "every"
+       ],
+       "properties": {
+        "name": {
+         "type": "string",
+         "enum": [
+          "constant",
+          "cosine",
+          "exponential",
+          "step"
+         ]
+        },
+        "final": {
+         "anyOf": [
+          {
+           "type": "number"
+          },
+          {
+           "type": "null"
+          }
+         ]
+        },
+        "gamma": {
+         "anyOf": [
+          {
+           "type": "number"
+          },
+          {
+           "type": "null"
+          }
+         ]
+        },
+        "every": {
+         "anyOf": [
+          {
+           "type": "integer"
+          },
+          {
+           "type": "null"
+          }
+         ]
+        },
+        "warm_up": {
+         "anyOf": [
+          {
+           "type": "integer"
+          },
+          {
+           "type": "null"
+          }
+         ]
+        }
+       },
+       "additionalProperties": false
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "proximal_mu": {
+     "type": "number"
+    },
+    "clip_norm": {
+     "anyOf": [
+      {
+       "type": "number"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "mirror": {
+     "type": "boolean"
+    },
+    "shared_moments": {
+     "type": "boolean"
+    }
+   },
+   "additionalProperties": false
+  },
+  "number_format": {
+   "type": "object",
+   "required": [
+    "cohort_size",
+    "max_abs_delta",
+    "max_examples",
+    "fraction_bits"
+   ],
+   "properties": {
+    "cohort_size": {
+     "type": "integer"
+    },
+    "max_abs_delta": {
+     "type": "number"
+    },
+    "max_examples": {
+     "type": "integer"
+    },
+    "fraction_bits": {
+     "type": "integer"
+    },
+    "masked_bytes": {
+     "anyOf": [
+      {
+       "type": "integer",
+       "enum": [
+        6,
+        8
+       ]
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "masked_noise": {
+     "anyOf": [
+      {
+       "type": "integer"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    }
+   },
+   "additionalProperties": false
+  },
+  "max_examples": {
+   "type": "integer"
+  },
+  "max_update_norm": {
+   "anyOf": [
+    {
+     "type": "number"
+    },
+    {
+     "type": "null"
+    }
+   ]
+  },
+  "norm_statistics": {
+   "type": "string",
+   "enum": [
+    "average",
+    "local"
+   ]
+  },
+  "privacy": {
+   "anyOf": [
+    {
+     "type": "object",
+     "required": [
+      "clip_norm",
+      "noise_multiplier"
+     ],
+     "properties": {
+      "clip_norm": {
+       "type": "number"
+      },
+      "noise_multiplier": {
+       "anyOf": [
+        {
+         "type": "number"
+        },
+        {
+         "type": "null"
+        }
+       ]
+      }
+     },
+     "additionalProperties": false
+    },
+    {
+     "type": "null"
+    }
+   ]
+  },
+  "masks": {
+   "anyOf": [
+    {
+     "type": "object",
+     "required": [
+      "keeper",
+      "nonce",
+      "fewest",
+      "weighting"
+     ],
+     "properties": {
+      "keeper": {
+       "type": "string"
+      },
+      "nonce": {
+       "type": "string"
+      },
+      "fewest": {
+       "type": "integer"
+      },
+      "weighting": {
+       "type": "string",
+       "enum": [
+        "examples",
+        "uniform"
+       ]
+      }
+     },
+     "additionalProperties": false
+    },
+    {
+     "type": "null"
+    }
+   ]
+  },
+  "update_format": {
+   "type": "string",
+   "enum": [
+    "float32",
+    "int8"
+   ]
+  },
+  "seed": {
+   "type": "integer"
+  },
+  "ticket": {
+   "type": "string"
+  },
+  "round_id": {
+   "type": "string"
+  },
+  "client": {
+   "type": "string"
+  },
+  "program": {
+   "type": "object",
+   "required": [
+    "url",
+    "sha256",
+    "size"
+   ],
+   "properties": {
+    "url": {
+     "type": "string"
+    },
+    "sha256": {
+     "type": "string"
+    },
+    "size": {
+     "type": "integer"
+    }
+   },
+   "additionalProperties": false
+  },
+  "spec": {
+   "type": "object",
+   "required": [
+    "url",
+    "sha256",
+    "size"
+   ],
+   "properties": {
+    "url": {
+     "type": "string"
+    },
+    "sha256": {
+     "type": "string"
+    },
+    "size": {
+     "type": "integer"
+    }
+   },
+   "additionalProperties": false
+  },
+  "weights": {
+   "type": "object",
+   "required": [
+    "url",
+    "sha256",
+    "size"
+   ],
+   "properties": {
+    "url": {
+     "type": "string"
+    },
+    "sha256": {
+     "type": "string"
+    },
+    "size": {
+     "type": "integer"
+    }
+   },
+   "additionalProperties": false
+  },
+  "requires": {
+   "type": "array",
+   "items": {
+    "type": "string"
+   }
+  },
+  "deadline": {
+   "type": "string"
+  },
+  "seconds": {
+   "type": "number"
+  },
+  "heartbeat_seconds": {
+   "type": "integer"
+  }
+ },
+ "additionalProperties": false
+} as const;
