@@ -43,7 +43,7 @@ def deployed_cloud(folder: Path) -> Iterator[DeployedApi]:
         connection = Connection.embedded(running.endpoint)
         import_pretrained(connect_registry(connection))
         add_machine(connect_sign_in(connection), MACHINE, ("detect",))
-        outputs = read_outputs(connection.client("cloudformation"))
+        outputs = read_outputs(connection)
         lift_limits(connection, outputs["ApiId"], ROUTE)
         yield DeployedApi(connection, outputs["ApiUrl"])
 

@@ -156,7 +156,7 @@ def deployed() -> Iterator[tuple[Connection, Federation, Path]]:
             connection = Connection.embedded(running.endpoint)
             federation = connect(connection)
             # Devices enrol gradually. Without raised limits some would get 429 although the cloud could answer.
-            lift_limits(connection, read_outputs(connection.client("cloudformation"))["ApiId"], *ROUTES)
+            lift_limits(connection, read_outputs(connection)["ApiId"], *ROUTES)
             import_task(
                 federation, get_task(TASK), Split(clients=2, alpha=1, seed=0), model=MODEL, progress=lambda _: None
             )

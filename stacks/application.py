@@ -3,13 +3,13 @@
 import os
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, Self
+from typing import Any, Self
 
 from aws_cdk import App
 
 from edgetrain.deployment.naming import checked_prefix, prefix_of
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
-from edgetrain.deployment.targets import Target, make_target
+from edgetrain.deployment.targets import TARGET_VARIABLE, Target, make_target
 from edgetrain.errors import UsageError
 from stacks import nag
 from stacks.central import CentralStack
@@ -27,9 +27,6 @@ from stacks.project import PROJECT
 from stacks.serving import Serving, serving_of
 from stacks.settings import check_settings, project_context
 from stacks.storage import StorageStack
-
-#: The variable that `edgetrain env` sets for the plain CDK command line. `-c target=...` overrides it.
-TARGET_VARIABLE: Final = "EDGETRAIN_TARGET"
 
 
 def make_app(*, outdir: str | None = None, context: dict[str, Any] | None = None) -> App:

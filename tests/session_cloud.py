@@ -38,7 +38,7 @@ class Cloud:
         """Return the physical name of a state's function."""
         formation = self.connection.client("cloudformation")
         listed = formation.get_paginator("list_stack_resources")
-        pages = (page for stack in read_stacks(formation)[0] for page in listed.paginate(StackName=stack))
+        pages = (page for stack in read_stacks(self.connection)[0] for page in listed.paginate(StackName=stack))
         (name,) = [
             resource["PhysicalResourceId"]
             for page in pages

@@ -1,1 +1,5 @@
-"""Constructs for the AWS CDK."""
+"""Constructs for your own application of the AWS CDK (docs/construct.md). Only the names in `__all__` are public."""
+
+from edgetrain.cdk.federated_training import FederatedTraining
+
+__all__ = ["FederatedTraining"]

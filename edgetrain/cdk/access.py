@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final, Literal
 
-from aws_cdk import ArnFormat, Stack
+from aws_cdk import ArnFormat, Resource, Stack
 from aws_cdk import aws_dynamodb as dynamodb
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_s3 as s3
@@ -170,7 +170,9 @@ class Access:
             acknowledge_resources(role, [JOBS], "a job's name is generated when a training starts")
         for bucket, objects in ((storage.data, self.data), (storage.runs, self.runs), (storage.models, self.models)):
             if patterns := objects.patterns():
-                acknowledge_resources(role, (f"{_export(bucket)}/{pattern}" for pattern in patterns), KEY_PATTERNS)
+                acknowledge_resources(
+                    role, (f"{_arn_in(Stack.of(role), bucket)}/{pattern}" for pattern in patterns), KEY_PATTERNS
+                )
         for _, arn in self.executions:
             spelled = _spelled(Stack.of(role).resolve(arn))
             if "*" in spelled:
@@ -208,9 +210,11 @@ def without_resource(*actions: str) -> iam.PolicyStatement:
     return iam.PolicyStatement(actions=list(actions), resources=["*"])
 
 
-def _export(bucket: s3.IBucket) -> str:
-    """Return the name under which the storage stack exports the bucket's ARN, by which cdk-nag spells the ARN in other stacks."""
+def _arn_in(user: Stack, bucket: s3.IBucket) -> str:
+    """Return a bucket's ARN as cdk-nag spells it in a stack: by the name of its export if another stack has created the bucket."""
     stack = Stack.of(bucket)
+    if stack is user or not Resource.is_owned_resource(bucket):
+        return _spelled(user.resolve(bucket.bucket_arn))
     imported: dict[str, str] = stack.resolve(stack.export_value(bucket.bucket_arn))
     return imported["Fn::ImportValue"]
 
@@ -222,6 +226,8 @@ def _spelled(arn: Any) -> str:
             return arn
         case {"Ref": name}:
             return f"<{name}>"
+        case {"Fn::GetAtt": [name, attribute]}:
+            return f"<{name}.{attribute}>"
         case {"Fn::Join": ["", parts]}:
             return "".join(map(_spelled, parts))
         case _:

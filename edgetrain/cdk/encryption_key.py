@@ -21,7 +21,6 @@ class EncryptionKey(Construct):
 
     def __init__(self, scope: Construct, construct_id: str) -> None:
         super().__init__(scope, construct_id)
-        stack = Stack.of(self)
         self.key = kms.Key(
             self,
             "Key",
@@ -29,31 +28,35 @@ class EncryptionKey(Construct):
             enable_key_rotation=True,
             removal_policy=RemovalPolicy.RETAIN,
         )
-        self.key.add_to_resource_policy(
-            iam.PolicyStatement(
-                sid="LogGroups",
-                principals=[iam.ServicePrincipal(f"logs.{stack.region}.amazonaws.com")],
-                actions=list(ENCRYPTS),
-                resources=["*"],
-                conditions={
-                    "ArnLike": {"kms:EncryptionContext:aws:logs:arn": stack.format_arn(service="logs", resource="*")}
-                },
-            )
-        )
-        self.key.add_to_resource_policy(
-            iam.PolicyStatement(
-                sid="ThroughDynamoDB",
-                principals=[iam.AnyPrincipal()],
-                actions=[*ENCRYPTS, "kms:CreateGrant"],
-                resources=["*"],
-                conditions={
-                    "StringEquals": {
-                        "kms:CallerAccount": stack.account,
-                        "kms:ViaService": f"dynamodb.{stack.region}.amazonaws.com",
-                    }
-                },
-            )
-        )
+        admit_services(self.key, Stack.of(self))
+
+
+def admit_services(key: kms.IKey, stack: Stack) -> bool:
+    """Let CloudWatch Logs and DynamoDB use a key for a stack. Return False for an imported key, whose policy cannot be changed."""
+    statements = (
+        iam.PolicyStatement(
+            sid="LogGroups",
+            principals=[iam.ServicePrincipal(f"logs.{stack.region}.amazonaws.com")],
+            actions=list(ENCRYPTS),
+            resources=["*"],
+            conditions={
+                "ArnLike": {"kms:EncryptionContext:aws:logs:arn": stack.format_arn(service="logs", resource="*")}
+            },
+        ),
+        iam.PolicyStatement(
+            sid="ThroughDynamoDB",
+            principals=[iam.AnyPrincipal()],
+            actions=[*ENCRYPTS, "kms:CreateGrant"],
+            resources=["*"],
+            conditions={
+                "StringEquals": {
+                    "kms:CallerAccount": stack.account,
+                    "kms:ViaService": f"dynamodb.{stack.region}.amazonaws.com",
+                }
+            },
+        ),
+    )
+    return all(key.add_to_resource_policy(statement).statement_added for statement in statements)
 
 
 def uses_of(bucket: s3.IBucket, *, reads: bool, writes: bool) -> list[iam.PolicyStatement]:

@@ -13,6 +13,7 @@ from constructs import Construct
 from edgetrain import limits
 from edgetrain.cdk.access import FUNCTION_TRACES, NO_RESOURCE, Access, without_resource
 from edgetrain.cdk.nag import acknowledge, acknowledge_resources
+from edgetrain.cdk.network import NETWORK_INTERFACES, Network
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
@@ -49,6 +50,7 @@ class LeastPrivilegeFunction(Construct):
         memory_mb: int,
         timeout: Duration,
         lambdas: Path,
+        network: Network | None = None,
     ) -> None:
         """Create the function. `kind` (state, route) is part of its description.
 
@@ -64,7 +66,7 @@ class LeastPrivilegeFunction(Construct):
         log_group = logs.LogGroup(
             self, "Logs", retention=LOGS_FOR, removal_policy=RemovalPolicy.DESTROY, encryption_key=storage.key
         )
-        self.role = self._role(log_group, access, storage)
+        self.role = self._role(log_group, access, storage, network)
         self.function = lambda_.Function(
             self,
             "Function",
@@ -79,6 +81,9 @@ class LeastPrivilegeFunction(Construct):
             tracing=lambda_.Tracing.ACTIVE,
             memory_size=min(memory_mb, limits.LAMBDA_MEMORY_MB),
             timeout=timeout,
+            vpc=None if network is None else network.vpc,
+            vpc_subnets=None if network is None else network.subnets,
+            security_groups=None if network is None else [network.security_group],
             environment={
                 **environment,
                 "LOG_LEVEL": "INFO",
@@ -88,7 +93,8 @@ class LeastPrivilegeFunction(Construct):
         )
         acknowledge(self.function, {"AwsSolutions-L1": RUNTIME_REASON})
 
-    def _role(self, log_group: logs.LogGroup, access: Access, storage: Storage) -> iam.Role:
+    def _role(self, log_group: logs.LogGroup, access: Access, storage: Storage, network: Network | None) -> iam.Role:
+        in_vpc = [] if network is None else [iam.PolicyStatement(actions=[*NETWORK_INTERFACES], resources=["*"])]
         role = iam.Role(
             self,
             "Role",
@@ -101,6 +107,7 @@ class LeastPrivilegeFunction(Construct):
                             actions=["logs:CreateLogStream", "logs:PutLogEvents"], resources=[log_group.log_group_arn]
                         ),
                         without_resource(*FUNCTION_TRACES),
+                        *in_vpc,
                     ]
                 )
             },

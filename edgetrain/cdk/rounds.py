@@ -1,5 +1,6 @@
 """The rounds of federated training: a function for each state with its grants, and the state machine."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -12,6 +13,7 @@ from edgetrain.cdk.client_role import RUN as RUN_OF_SESSION
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import folder_of
 from edgetrain.cdk.masked_rounds import MaskedRounds
+from edgetrain.cdk.network import Network
 from edgetrain.cdk.noise_role import NoiseRole
 from edgetrain.cdk.state_functions import StateSpec, state_functions
 from edgetrain.cdk.storage import Storage
@@ -225,11 +227,16 @@ class Rounds(Construct):
         archives: LayerArchives,
         mask_keeper: str | None = None,
         lambdas: Path,
+        network: Network | None = None,
+        client_memory_mb: int = ONE_VCPU_MB,
     ) -> None:
         """Create the resources. `mask_keeper` is the ARN of the function that runs with secure aggregation call."""
         super().__init__(scope, construct_id)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
-        self.functions = state_functions(self, STATES, target=target, layers=layers, storage=storage, lambdas=lambdas)
+        states = {**STATES, "TrainClient": replace(STATES["TrainClient"], memory_mb=client_memory_mb)}
+        self.functions = state_functions(
+            self, states, target=target, layers=layers, storage=storage, lambdas=lambdas, network=network
+        )
         for state, (name, access) in CLIENT_ROLES.items():
             ClientRole(self, name, function=self.functions[state], access=access, storage=storage)
         noise = NoiseRole(self, "Noise", functions=[self.functions[state] for state in READS_SEEDS], storage=storage)

@@ -12,6 +12,7 @@ from constructs import Construct
 from edgetrain.cdk.access import Access
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.network import Network
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.targets import Target
 
@@ -41,6 +42,7 @@ def state_functions(
     layers: Layers,
     storage: Storage,
     lambdas: Path,
+    network: Network | None = None,
 ) -> dict[str, LeastPrivilegeFunction]:
     """Create the functions, by state."""
     # A name grants nothing: the function's role determines which of the stores it may use.
@@ -71,6 +73,7 @@ def state_functions(
             memory_mb=spec.memory_mb,
             timeout=Duration.seconds(spec.timeout_seconds),
             lambdas=lambdas,
+            network=network,
         )
         for state, spec in states.items()
     }

@@ -11,6 +11,10 @@ from edgetrain.errors import UsageError
 PREFIX_VARIABLE: Final = "EDGETRAIN_PREFIX"
 #: The characters that CloudFormation allows at the start of a stack's name; short, because resource names begin with the stack's name.
 PREFIX: Final = re.compile(r"(?:[A-Za-z][A-Za-z0-9-]{0,11})?")
+#: Begins the names of the outputs that `edgetrain.cdk.FederatedTraining` adds to a stack, which may have others.
+OUTPUT_PREFIX: Final = "Edgetrain"
+#: Names the stack with that construct, for its clients.
+STACK_VARIABLE: Final = "EDGETRAIN_STACK"
 
 
 def prefix_of(environment: Mapping[str, str] = os.environ) -> str:

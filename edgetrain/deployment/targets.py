@@ -13,6 +13,9 @@ from edgetrain.errors import UsageError
 TargetName = Literal["aws", "host"]
 Architecture = Literal["x86_64", "arm64"]
 
+#: The variable that `edgetrain env` sets, so that the CDK's own command line synthesises for this machine.
+TARGET_VARIABLE: Final = "EDGETRAIN_TARGET"
+
 AWS_PYTHON: Final = "3.13"
 #: Amazon Linux 2023's glibc: wheels for newer ones do not load there.
 AWS_GLIBC: Final = (2, 34)

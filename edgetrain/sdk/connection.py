@@ -24,6 +24,8 @@ class Connection:
     secret_key: str | None = None
     #: Of a role's session.
     session_token: str | None = None
+    #: The stack with `edgetrain.cdk.FederatedTraining`, if that is deployed in place of the application.
+    stack: str | None = None
 
     @classmethod
     def embedded(cls, endpoint: str) -> "Connection":

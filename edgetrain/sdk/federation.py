@@ -41,7 +41,7 @@ def connect_registry(connection: Connection) -> Registry:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the storage stack is not deployed.
     """
-    flat = read_outputs(connection.client("cloudformation"))
+    flat = read_outputs(connection)
     require(flat, ("ModelsBucket", "LedgerTable"), "the storage is")
     return Registry(
         models=S3ObjectStore(connection.client("s3"), flat["ModelsBucket"]),
@@ -56,7 +56,7 @@ def connect(connection: Connection) -> Federation:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the application is not deployed.
     """
-    outputs = Outputs.of(read_outputs(connection.client("cloudformation")))
+    outputs = Outputs.of(read_outputs(connection))
     s3, dynamodb = connection.client("s3"), connection.client("dynamodb")
     return Federation(
         outputs=outputs,

@@ -22,7 +22,7 @@ def connect_feedback(connection: Connection) -> FeedbackStore:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the storage stack is not deployed.
     """
-    flat = read_outputs(connection.client("cloudformation"))
+    flat = read_outputs(connection)
     require(flat, ("DataBucket", "LedgerTable"), "the storage is")
     data = S3ObjectStore(connection.client("s3"), flat["DataBucket"])
     return FeedbackStore(connection.client("dynamodb"), flat["LedgerTable"], data)

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from mypy_boto3_logs import CloudWatchLogsClient
     from mypy_boto3_logs.type_defs import FilteredLogEventTypeDef
 
-#: Logical id of a function in the template (edgetrain/cdk/least_privilege_function.py): the state's or route's name and a hash.
-LOGICAL_ID = re.compile(r"^(?P<state>[A-Z]\w*?)Function[0-9A-F]{8}$")
+#: Description of our functions (edgetrain/cdk/least_privilege_function.py), which ends with the name of their state or route.
+DESCRIPTION = re.compile(r"^Edgetrain: [a-z ]+ (?P<state>[A-Z]\w*)$")
 
 
 def log_groups(connection: Connection) -> dict[str, str]:
@@ -31,7 +31,7 @@ def log_groups(connection: Connection) -> dict[str, str]:
     """
     cloudformation, functions = connection.client("cloudformation"), connection.client("lambda")
     groups: dict[str, str] = {}
-    for stack in (*stack_names(), prefix_of() + MASK_KEEPER):
+    for stack in (*stack_names(), prefix_of() + MASK_KEEPER) if connection.stack is None else (connection.stack,):
         try:
             pages = list(cloudformation.get_paginator("list_stack_resources").paginate(StackName=stack))
         except ClientError as error:
@@ -39,9 +39,10 @@ def log_groups(connection: Connection) -> dict[str, str]:
                 raise
             continue
         for resource in (summary for page in pages for summary in page["StackResourceSummaries"]):
-            named = LOGICAL_ID.match(resource["LogicalResourceId"])
-            if resource["ResourceType"] == "AWS::Lambda::Function" and named is not None:
-                settings = functions.get_function_configuration(FunctionName=resource["PhysicalResourceId"])
+            if resource["ResourceType"] != "AWS::Lambda::Function":
+                continue
+            settings = functions.get_function_configuration(FunctionName=resource["PhysicalResourceId"])
+            if (named := DESCRIPTION.match(settings.get("Description", ""))) is not None:
                 default = f"/aws/lambda/{settings['FunctionName']}"
                 groups[named["state"]] = settings.get("LoggingConfig", {}).get("LogGroup", default)
     if not groups:

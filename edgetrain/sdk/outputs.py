@@ -7,13 +7,15 @@ from typing import TYPE_CHECKING, Any
 
 from botocore.exceptions import ClientError, EndpointConnectionError
 
-from edgetrain.deployment.naming import prefix_of
+from edgetrain.deployment.naming import OUTPUT_PREFIX, prefix_of
 from edgetrain.errors import CloudNotRunning, NotDeployed
 from edgetrain.stores.failures import code_of
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudformation import CloudFormationClient
     from mypy_boto3_cloudformation.type_defs import StackTypeDef
+
+    from edgetrain.sdk.connection import Connection
 
 #: The application's stacks (stacks/application.py) in the order of deployment, without a prefix.
 STACKS = (
@@ -122,34 +124,43 @@ def stack_names() -> tuple[str, ...]:
     return tuple(prefix_of() + name for name in STACKS)
 
 
-def read_outputs(cloudformation: "CloudFormationClient") -> dict[str, str]:
-    """Return the outputs of all deployed stacks of the application in one mapping.
+def read_outputs(connection: "Connection") -> dict[str, str]:
+    """Return the outputs of all deployed stacks of the application, or of the connection's own stack, in one mapping.
+
+    Raises:
+        CloudNotRunning, NotDeployed: see `read_stacks`.
+    """
+    return read_stacks(connection)[1]
+
+
+def read_stacks(connection: "Connection") -> tuple[dict[str, str], dict[str, str]]:
+    """Return the deployed stacks with their status, and their outputs as in `read_outputs`.
 
     Raises:
         CloudNotRunning: the endpoint does not respond.
+        NotDeployed: the connection names a stack that does not exist, or has no `FederatedTraining`.
     """
-    return read_stacks(cloudformation)[1]
-
-
-def read_stacks(cloudformation: "CloudFormationClient") -> tuple[dict[str, str], dict[str, str]]:
-    """Return the deployed stacks of the application with their status, and their outputs as in `read_outputs`.
-
-    Raises:
-        CloudNotRunning: the endpoint does not respond.
-    """
-    stacks = tuple(_stacks(cloudformation))
+    own = connection.stack
+    stacks = tuple(_stacks(connection.client("cloudformation"), stack_names() if own is None else (own,)))
     outputs = {
         output["OutputKey"]: output["OutputValue"]
         for stack in stacks
         for output in stack.get("Outputs", [])
         if not output["OutputKey"].startswith(BETWEEN_STACKS)
     }
+    if own is not None:
+        outputs = {
+            name.removeprefix(OUTPUT_PREFIX): outputs[name] for name in outputs if name.startswith(OUTPUT_PREFIX)
+        }
+        if "StateMachineArn" not in outputs:
+            why = "has no edgetrain.cdk.FederatedTraining" if stacks else "does not exist in this cloud and region"
+            raise NotDeployed(f"stack {own!r} {why}: expected the name of a deployed stack with this construct")
     return {stack["StackName"]: stack["StackStatus"] for stack in stacks}, outputs
 
 
-def _stacks(cloudformation: "CloudFormationClient") -> "Iterator[StackTypeDef]":
+def _stacks(cloudformation: "CloudFormationClient", names: Sequence[str]) -> "Iterator[StackTypeDef]":
     try:
-        for name in stack_names():
+        for name in names:
             yield from _describe(cloudformation, name)
     except EndpointConnectionError as error:
         raise CloudNotRunning(

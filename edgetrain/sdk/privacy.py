@@ -68,7 +68,7 @@ def open_seeds(connection: Connection) -> ObjectStore:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the application is not deployed there.
     """
-    flat = read_outputs(connection.client("cloudformation"))
+    flat = read_outputs(connection)
     require(flat, ("RunsBucket", "NoiseRoleArn"), "the application is")
     given = connection.client("sts").assume_role(RoleArn=flat["NoiseRoleArn"], RoleSessionName=SESSION)["Credentials"]
     session = replace(

@@ -51,7 +51,7 @@ def connect_publisher(connection: Connection) -> tuple[Publisher, DeviceStore]:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the storage stack is not deployed, or comes from an earlier version.
     """
-    flat = read_outputs(connection.client("cloudformation"))
+    flat = read_outputs(connection)
     require(flat, ("PublisherKeyId", "LedgerTable"), "the storage is")
     devices = DynamoDevices(LedgerRows(connection.client("dynamodb"), flat["LedgerTable"]))
     return Publisher(connection.client("kms"), flat["PublisherKeyId"]), devices

@@ -132,7 +132,7 @@ def connect_sign_in(connection: Connection) -> SignIn:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: the identity or the edge stack is not deployed.
     """
-    flat = read_outputs(connection.client("cloudformation"))
+    flat = read_outputs(connection)
     require(flat, ("UserPoolId", "SignInUrl", "ApiId", "AuthorizerId", "WebUrl"), "the API and its sign-in are")
     return SignIn(
         pool_id=flat["UserPoolId"],

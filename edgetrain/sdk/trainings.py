@@ -54,7 +54,7 @@ def connect_trainings(connection: Connection) -> Trainings:
         CloudNotRunning: the endpoint does not respond.
         NotDeployed: central training is not deployed.
     """
-    flat = read_outputs(connection.client("cloudformation"))
+    flat = read_outputs(connection)
     require(flat, ("RunsBucket", "DataBucket", "CentralTrainingArn"), "central training is")
     s3 = connection.client("s3")
     return Trainings(

@@ -41,7 +41,7 @@ class OpenRuns(Runs):
     def start(self, play_id: str, name: str, changes: Mapping[str, Any]) -> str:
         self._injector.open_run = play_id
         # Avoid cached authorizations of the device.
-        api_id = read_outputs(self._connection.client("cloudformation"))["ApiId"]
+        api_id = read_outputs(self._connection)["ApiId"]
         self._connection.client("apigatewayv2").reset_authorizers_cache(ApiId=api_id, StageName=STAGE)
         return super().start(play_id, name, {**OPEN, **changes})
 

@@ -47,7 +47,7 @@ def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
 
 def on_the_instance(connection: Connection) -> dict[str, str]:
     """Return the AWS environment of the instance: a session of its role."""
-    name = read_outputs(connection.client("cloudformation"))["NotebookInstanceName"]
+    name = read_outputs(connection)["NotebookInstanceName"]
     instance = connection.client("sagemaker").describe_notebook_instance(NotebookInstanceName=name)
     role = instance["RoleArn"]
     trust = {"Effect": "Allow", "Principal": {"AWS": role.rsplit(":", 1)[0] + ":root"}, "Action": "sts:AssumeRole"}

@@ -142,7 +142,7 @@ def _deployed(cloud: CloudName, data_dir: Path | None) -> str:
     """Return the URL of the deployed API."""
     from edgetrain.sdk.outputs import read_outputs, require
 
-    flat = read_outputs(connection(cloud, data_dir).client("cloudformation"))
+    flat = read_outputs(connection(cloud, data_dir))
     require(flat, ("ApiUrl",), "the API is")
     return flat["ApiUrl"]
 

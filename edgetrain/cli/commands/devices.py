@@ -35,7 +35,7 @@ def enrol(
 
     connected = connection(cloud, data_dir)
     publisher, fleet = connect_publisher(connected)
-    api = read_outputs(connected.client("cloudformation")).get("ApiUrl")
+    api = read_outputs(connected).get("ApiUrl")
     made = devices.enrol(fleet, publisher, name, api, datetime.now(UTC))
     if as_json:
         console.emit(made)

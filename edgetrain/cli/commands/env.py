@@ -5,9 +5,7 @@ import shlex
 from edgetrain.cli import console
 from edgetrain.cli.cloud import data_dir_of, running_endpoint
 from edgetrain.cli.options import DataDir, Json
-
-#: Read by stacks/application.py, so that the CDK's own command line synthesises for this machine.
-TARGET = {"EDGETRAIN_TARGET": "host"}
+from edgetrain.deployment.targets import TARGET_VARIABLE
 
 
 def env(*, data_dir: DataDir = None, as_json: Json = False) -> None:
@@ -17,7 +15,7 @@ def env(*, data_dir: DataDir = None, as_json: Json = False) -> None:
     """
     from edgetrain.sdk.connection import Connection
 
-    variables = {**Connection.embedded(running_endpoint(data_dir_of(data_dir))).environment(), **TARGET}
+    variables = {**Connection.embedded(running_endpoint(data_dir_of(data_dir))).environment(), TARGET_VARIABLE: "host"}
     if as_json:
         console.emit(variables)
         return

@@ -9,7 +9,7 @@ def outputs(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json
     """Print the stack outputs: names and URLs of the buckets, the table, the state machine and the API."""
     from edgetrain.sdk.outputs import Outputs, read_outputs
 
-    flat = read_outputs(connection(cloud, data_dir).client("cloudformation"))
+    flat = read_outputs(connection(cloud, data_dir))
     Outputs.of(flat)
     if as_json:
         console.emit(flat)

@@ -37,6 +37,8 @@ def remove(
     from edgetrain.sdk import removal
 
     connected, prefix = connection(cloud, data_dir), prefix_of()
+    if connected.stack is not None:
+        raise UsageError(f"stack {connected.stack!r} belongs to your own application: delete it with `cdk destroy`")
     stacks = removal.deployed_stacks(connected, prefix)
     if not stacks:
         console.result("The application is not deployed in this cloud.")

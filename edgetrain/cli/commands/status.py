@@ -63,5 +63,5 @@ def _deployed(cloud: CloudName, data_dir: "Path | None") -> tuple[dict[str, str]
     """Return the stacks with their status, and the URL of the web app, or None if it is not deployed."""
     from edgetrain.sdk.outputs import read_stacks
 
-    stacks, outputs = read_stacks(connection(cloud, data_dir).client("cloudformation"))
+    stacks, outputs = read_stacks(connection(cloud, data_dir))
     return stacks, outputs.get("WebUrl")

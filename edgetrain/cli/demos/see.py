@@ -140,7 +140,7 @@ def _look(connection: "Connection", pictures: dict[str, bytes], out: Path, say: 
     from edgetrain.sdk.outputs import read_outputs
     from edgetrain.sdk.tokens import fetch_token
 
-    url = read_outputs(connection.client("cloudformation"))["ApiUrl"]
+    url = read_outputs(connection)["ApiUrl"]
     api = DetectionApi(url, fetch_token(connection, MACHINE), http_send())
     for name, body in pictures.items():
         read = read_picture(body)

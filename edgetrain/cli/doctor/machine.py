@@ -97,7 +97,7 @@ def _node_and_cdk() -> Iterator[Finding]:
     try:
         folder = application_dir()
     except UsageError as error:
-        yield fail("checkout", "the installed application cannot be unpacked", str(error))
+        yield fail("checkout", "the application cannot be used", str(error))
         return
     if is_application(project_dir()):
         yield ok("checkout", str(folder))

@@ -25,7 +25,7 @@ SECONDS = 30
 def outputs(cloud) -> dict[str, str]:
     from edgetrain.sdk.outputs import read_outputs
 
-    return read_outputs(cloud.connection.client("cloudformation"))
+    return read_outputs(cloud.connection)
 
 
 @pytest.fixture(scope="module")

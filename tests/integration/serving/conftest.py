@@ -70,7 +70,7 @@ class Served:
     assembly: Path
 
     def __post_init__(self) -> None:
-        outputs = read_outputs(self.connection.client("cloudformation"))
+        outputs = read_outputs(self.connection)
         self.endpoint = outputs["ObjectsEndpoint"]
         self.bucket = outputs["ModelsBucket"]
         self.models = S3ObjectStore(self.connection.client("s3"), self.bucket)

@@ -20,8 +20,13 @@ def test_every_part_of_the_functions_layer_is_a_source():
     assert set(sources(PROJECT, (*CONTEXT, *TRAINING_CONTEXT))) <= found
 
 
-def test_the_hash_is_of_this_checkout():
-    assert source_hash() == source_hash()
+def test_the_hash_follows_the_sources_and_nothing_else(tmp_path):
+    (tmp_path / "stacks").mkdir()
+    before = source_hash(tmp_path)
+    (tmp_path / "notes.txt").write_text("no source")
+    assert source_hash(tmp_path) == before
+    (tmp_path / "stacks" / "mine.py").write_text("MINE = 1")
+    assert source_hash(tmp_path) != before
 
 
 def test_a_folder_is_zipped_the_same_way_every_time(tmp_path):

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.deployment import places
-from edgetrain.deployment.copies import SUMS
+from edgetrain.deployment.copies import SUMS, write_application
 from edgetrain.errors import UsageError
 
 
@@ -24,13 +24,29 @@ def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def test_a_project_is_found_from_a_folder_below_it(installed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (installed / "stacks").mkdir()
-    (installed / "cdk.json").touch()
+    write_application(installed)
     below = installed / "a" / "b"
     below.mkdir(parents=True)
     monkeypatch.chdir(below)
     assert places.project_dir() == places.application_dir() == places.make_importable() == installed
     assert sys.path[0] == str(installed)
+
+
+@pytest.mark.parametrize("package", [None, '{"name": "shop"}', "[]", "{"])
+def test_another_cdk_project_is_not_taken_for_ours(installed: Path, package: str | None) -> None:
+    (installed / "stacks").mkdir()
+    (installed / "cdk.json").write_text('{"app": "python app.py"}')
+    if package is not None:
+        (installed / "package.json").write_text(package)
+    assert places.application_dir().is_relative_to(installed.parent / "cache")
+
+
+def test_an_application_with_the_earlier_layout_keeps_its_data_and_is_refused(installed: Path) -> None:
+    write_application(installed)
+    (installed / places.EARLIER_LAYOUT).touch()
+    assert places.project_dir() == installed
+    with pytest.raises(UsageError, match=f"earlier version of Edgetrain: update it with `edgetrain app {installed}`"):
+        places.application_dir()
 
 
 def test_an_editable_installation_has_its_checkout(installed: Path, monkeypatch: pytest.MonkeyPatch) -> None:

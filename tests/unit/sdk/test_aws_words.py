@@ -1,5 +1,6 @@
 """Requests of the clients to AWS, and the conversion of the responses (stubbed, without sockets)."""
 
+from types import SimpleNamespace
 from datetime import UTC, datetime
 
 import boto3
@@ -151,7 +152,7 @@ def test_outputs_of_all_stacks_without_references_between_stacks():
         stack("EdgetrainFederated", StateMachineArn="a"),
         stack("EdgetrainInference", ObjectsEndpoint="e", PublishOutputRefObjects="e"),
     )
-    assert read_outputs(client) == {
+    assert read_outputs(SimpleNamespace(stack=None, client=lambda _: client)) == {
         "DataBucket": "d",
         "RunsBucket": "r",
         "StateMachineArn": "a",
@@ -162,10 +163,10 @@ def test_outputs_of_all_stacks_without_references_between_stacks():
 def test_a_stack_that_is_not_there_adds_nothing():
     client, stub = stubbed("cloudformation")
     answers(stub, stack("EdgetrainFederated"))
-    assert read_stacks(client) == ({"EdgetrainFederated": "CREATE_COMPLETE"}, {})
+    assert read_stacks(SimpleNamespace(stack=None, client=lambda _: client)) == ({"EdgetrainFederated": "CREATE_COMPLETE"}, {})
     stub.add_client_error("describe_stacks", "AccessDenied")
     with pytest.raises(ClientError):
-        read_stacks(client)
+        read_stacks(SimpleNamespace(stack=None, client=lambda _: client))
 
 
 def test_a_cloud_that_does_not_answer(monkeypatch):
@@ -176,7 +177,7 @@ def test_a_cloud_that_does_not_answer(monkeypatch):
 
     monkeypatch.setattr(client, "describe_stacks", refuse)
     with pytest.raises(CloudNotRunning, match="edgetrain up"):
-        read_outputs(client)
+        read_outputs(SimpleNamespace(stack=None, client=lambda _: client))
 
 
 def test_outputs_that_are_missing_are_named():

@@ -55,7 +55,7 @@ def demonstrate(out: Path, scenes: int, epochs: int, batch_size: int) -> LoopDoc
         with steps.step("Train the first version, and deploy it to its endpoint") as say:
             first = _train(connection, settings, say)
         with steps.step("Enrol a device, and roll the version out to it") as say:
-            _enrol(connection, machine, read_outputs(connection.client("cloudformation"))["ApiUrl"])
+            _enrol(connection, machine, read_outputs(connection)["ApiUrl"])
             _roll_out(connection, first, say)
         seen, measured = sights(0, FIRST_LOOK), sights(FIRST_LOOK, MEASURED)
         with steps.step("Detect objects on the device, which has a night camera, and upload the images") as say:

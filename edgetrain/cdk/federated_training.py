@@ -1,0 +1,147 @@
+"""The construct `FederatedTraining`: storage and rounds in one stack of any application."""
+
+import os
+from typing import TYPE_CHECKING, Final
+
+from aws_cdk import Annotations, CfnOutput, Stack
+from aws_cdk import aws_dynamodb as dynamodb
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_kms as kms
+from aws_cdk import aws_lambda as lambda_
+from aws_cdk import aws_s3 as s3
+from aws_cdk import aws_stepfunctions as sfn
+from constructs import Construct
+
+from edgetrain import limits
+from edgetrain.cdk.encryption_key import admit_services
+from edgetrain.cdk.network import Network
+from edgetrain.cdk.rounds import ONE_VCPU_MB, Rounds
+from edgetrain.cdk.storage import Stores
+from edgetrain.deployment.naming import OUTPUT_PREFIX
+from edgetrain.deployment.packaging.layers import build_layers
+from edgetrain.deployment.places import application_dir
+from edgetrain.deployment.targets import TARGET_VARIABLE, Target, host_target, make_target
+from edgetrain.errors import UsageError
+
+if TYPE_CHECKING:
+    from aws_cdk import aws_ec2 as ec2
+
+#: The key in the CDK's context that chooses `aws`, or `host` for the embedded cloud.
+TARGET_KEY: Final = "edgetrain:target"
+#: A client's function cannot load its training program with less.
+LEAST_CLIENT_MB: Final = 256
+
+
+class FederatedTraining(Construct):
+    """Serverless federated training: three buckets, a table, the Lambda functions of a round, and the state machine that runs them.
+
+    `edgetrain.connect(stack=NAME)` and the commands' option `--stack NAME` find it by the name of its stack. The buckets and the table are
+    retained when the stack is deleted.
+
+    Attributes:
+        state_machine: Runs a federated run for each execution.
+        data_bucket: The clients' imported data, and the test sets.
+        runs_bucket: The records, updates and models of all rounds.
+        models_bucket: Training programs and published model versions.
+        ledger_table: The rows of runs, receipts and privacy budgets.
+        functions: The Lambda function of each state, such as `TrainClient`.
+        security_group: That of the functions, if they are in a VPC.
+    """
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        data_bucket: s3.IBucket | None = None,
+        encryption_key: kms.IKey | None = None,
+        vpc: "ec2.IVpc | None" = None,
+        vpc_subnets: "ec2.SubnetSelection | None" = None,
+        architecture: lambda_.Architecture | None = None,
+        client_memory_size: int = ONE_VCPU_MB,
+        mask_keeper_arn: str | None = None,
+    ) -> None:
+        """Add the resources to the stack. The first synthesis downloads the functions' packages.
+
+        Args:
+            scope: A stack, or a construct in it. A stack can have only one `FederatedTraining`.
+            construct_id: The id in this scope.
+            data_bucket: An existing bucket for the clients' data, which are stored below `datasets/`. Default: a new one.
+            encryption_key: A customer-managed key for the new buckets, the table and the logs. Default: AWS's keys.
+            vpc: The VPC of all functions. They have to reach S3, DynamoDB, STS and Step Functions from there. Default: none.
+            vpc_subnets: Their subnets. Default: the private ones.
+            architecture: `X86_64`, the default, or `ARM_64`.
+            client_memory_size: Megabytes of the function that trains clients. The default gives one processor.
+            mask_keeper_arn: The function of a mask keeper, for runs with secure aggregation. Default: such runs are refused.
+
+        Raises:
+            UsageError: An argument is invalid, or the stack has this construct already.
+        """
+        _check(scope, vpc, vpc_subnets, client_memory_size)
+        super().__init__(scope, construct_id)
+        stack, target, application = Stack.of(self), self._target(architecture), application_dir()
+        if encryption_key is not None and not admit_services(encryption_key, stack):
+            Annotations.of(self).add_warning_v2(
+                "edgetrain:importedKey",
+                "encryption_key is imported: its policy has to admit CloudWatch Logs and DynamoDB (docs/construct.md)",
+            )
+        storage = Stores(self, "Storage", key=encryption_key, data=data_bucket).storage
+        network = None if vpc is None else self._network(vpc, vpc_subnets)
+        # The id `Default` does not become part of logical ids.
+        rounds = Rounds(
+            self,
+            "Default",
+            storage=storage,
+            target=target,
+            archives=build_layers(target, application),
+            mask_keeper=mask_keeper_arn,
+            lambdas=application / "lambdas",
+            network=network,
+            client_memory_mb=client_memory_size,
+        )
+        self.state_machine: sfn.IStateMachine = rounds.state_machine
+        self.data_bucket: s3.IBucket = storage.data
+        self.runs_bucket: s3.IBucket = storage.runs
+        self.models_bucket: s3.IBucket = storage.models
+        self.ledger_table: dynamodb.ITable = storage.ledger
+        self.functions: dict[str, lambda_.Function] = {state: one.function for state, one in rounds.functions.items()}
+        self.security_group: ec2.ISecurityGroup | None = None if network is None else network.security_group
+        for name, value in {**storage.outputs(), **rounds.outputs()}.items():
+            CfnOutput(self, name, value=value).override_logical_id(OUTPUT_PREFIX + name)
+
+    def grant_start(self, grantee: iam.IGrantable) -> iam.Grant:
+        """Allow a role, a function or a user to start runs with Step Functions' `StartExecution`. It grants no access to data."""
+        return self.state_machine.grant_start_execution(grantee)
+
+    def _target(self, architecture: lambda_.Architecture | None) -> Target:
+        """Return the target. The embedded cloud runs every function on this machine's processor."""
+        name = self.node.try_get_context(TARGET_KEY) or os.environ.get(TARGET_VARIABLE) or "aws"
+        wanted = None if architecture is None else architecture.name
+        if name != "host":
+            return make_target(name, wanted)
+        host = host_target()
+        if wanted not in (None, host.architecture):
+            Annotations.of(self).add_info(f"architecture is {wanted}: the embedded cloud uses {host.architecture}")
+        return host
+
+    def _network(self, vpc: "ec2.IVpc", subnets: "ec2.SubnetSelection | None") -> Network:
+        from aws_cdk import aws_ec2 as ec2
+
+        return Network(vpc, subnets, ec2.SecurityGroup(self, "Functions", vpc=vpc, description="Edgetrain: functions"))
+
+
+def _check(scope: Construct, vpc: object, subnets: object, client_memory_size: int) -> None:
+    stack = Stack.of(scope)
+    for other in stack.node.find_all():
+        if isinstance(other, FederatedTraining) and Stack.of(other) is stack:
+            raise UsageError(
+                f"stack {stack.node.path} has a FederatedTraining already ({other.node.path}): expected one in each stack, because "
+                "clients find it by the stack's name"
+            )
+    if subnets is not None and vpc is None:
+        raise UsageError("vpc_subnets is given without a VPC: expected vpc=..., too")
+    if not isinstance(client_memory_size, int) or not LEAST_CLIENT_MB <= client_memory_size <= limits.LAMBDA_MEMORY_MB:
+        raise UsageError(
+            f"client_memory_size is {client_memory_size!r}: expected {LEAST_CLIENT_MB} to {limits.LAMBDA_MEMORY_MB} megabytes, such as "
+            "client_memory_size=3008"
+        )

@@ -1,0 +1,87 @@
+"""`FederatedTraining` in applications that are not ours."""
+
+import json
+
+import pytest
+from aws_cdk import App, Stack
+from aws_cdk import aws_ec2 as ec2
+from aws_cdk import aws_kms as kms
+from aws_cdk import aws_lambda as lambda_
+from aws_cdk import aws_s3 as s3
+
+from edgetrain.cdk import FederatedTraining, federated_training
+from edgetrain.errors import UsageError
+from stacks import nag
+from tests.infrastructure.conftest import stand_ins
+
+
+@pytest.fixture
+def stack(tmp_path, monkeypatch):
+    monkeypatch.delenv("EDGETRAIN_TARGET", raising=False)
+    monkeypatch.setattr(federated_training, "build_layers", lambda *_: stand_ins(tmp_path / "layers", ""))
+    return Stack(App(outdir=str(tmp_path / "out"), context={"target": "production"}), "Shop")
+
+
+def synthesised(stack):
+    return stack.node.root.synth().get_stack_by_name("Shop")
+
+
+def of_type(template, kind):
+    return {name: one["Properties"] for name, one in template["Resources"].items() if one["Type"] == f"AWS::{kind}"}
+
+
+def test_with_defaults_it_passes_cdk_nag_and_exports_nothing(stack):
+    made = FederatedTraining(stack, "Federation")
+    nag.check(stack.node.root)
+    template = synthesised(stack).template
+    assert len(of_type(template, "S3::Bucket")) == 3
+    assert len(of_type(template, "Lambda::Function")) == len(made.functions) == 12
+    assert all(name.startswith("Edgetrain") and "Export" not in one for name, one in template["Outputs"].items())
+    with pytest.raises(UsageError, match=r"has a FederatedTraining already \(Shop/Federation\)"):
+        FederatedTraining(stack, "Second")
+
+
+def test_every_prop_reaches_its_resources(stack):
+    key = kms.Key.from_key_arn(stack, "Key", "arn:aws:kms:eu-west-1:111122223333:key/mine")
+    vpc = ec2.Vpc.from_vpc_attributes(
+        stack, "Vpc", vpc_id="vpc-1", availability_zones=["a"], private_subnet_ids=["subnet-1"]
+    )
+    FederatedTraining(
+        stack,
+        "Federation",
+        data_bucket=s3.Bucket.from_bucket_name(stack, "Data", "ward-data"),
+        encryption_key=key,
+        vpc=vpc,
+        architecture=lambda_.Architecture.ARM_64,
+        client_memory_size=4096,
+    )
+    artifact = synthesised(stack)
+    functions = of_type(artifact.template, "Lambda::Function")
+    for function in functions.values():
+        assert (function["Architectures"], function["VpcConfig"]["SubnetIds"]) == (["arm64"], ["subnet-1"])
+        assert function["Environment"]["Variables"]["DATA_BUCKET"] == "ward-data"
+        role = artifact.template["Resources"][function["Role"]["Fn::GetAtt"][0]]
+        assert "ec2:CreateNetworkInterface" in json.dumps(role)
+    assert [one["Description"] for one in functions.values() if one["MemorySize"] == 4096] == [
+        "Edgetrain: state TrainClient"
+    ]
+    encrypted = [
+        *of_type(artifact.template, "S3::Bucket").values(),
+        *of_type(artifact.template, "Logs::LogGroup").values(),
+    ]
+    encrypted += of_type(artifact.template, "DynamoDB::Table").values()
+    assert [key.key_arn in json.dumps(one) for one in encrypted] == [True] * (2 + 13 + 1)
+    assert any("encryption_key is imported" in str(message.entry.data) for message in artifact.messages)
+
+
+@pytest.mark.parametrize(
+    ("props", "words"),
+    [
+        ({"client_memory_size": 64}, "client_memory_size is 64: expected 256 to"),
+        ({"client_memory_size": "3008"}, "such as client_memory_size=3008"),
+        ({"vpc_subnets": ec2.SubnetSelection()}, "expected vpc="),
+    ],
+)
+def test_a_wrong_prop_is_named(stack, props, words):
+    with pytest.raises(UsageError, match=words):
+        FederatedTraining(stack, "Federation", **props)
