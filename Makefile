@@ -172,6 +172,10 @@ test-aws: $(INSTALLED) ## test in your AWS account: deploy, test, delete everyth
 snapshots: $(PACKAGES) $(NPM) ## update the templates' snapshots (then review the difference)
 	$(BIN)/python -m pytest tests/infrastructure/test_snapshots.py --rewrite-snapshots
 
+.PHONY: docs
+docs: $(PACKAGES) ## build the manual as a site with search and the Python reference (build/site); a broken link fails
+	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
+
 .PHONY: postman
 postman: $(PACKAGES) $(NPM) ## update docs/postman_collection.json from docs/openapi.json
 	$(BIN)/python -m tools.postman

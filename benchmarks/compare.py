@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from benchmarks.tables import add_write_option, show
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
 from edgetrain.cli.plot import CENTRAL, FEDERATED, METADATA, SETTINGS
@@ -53,6 +54,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("task", choices=RECIPES)
     parser.add_argument("--out", type=Path, default=Path("build/compare"), help="a folder (build/compare)")
+    add_write_option(parser, "docs/compare.md")
     options = parser.parse_args()
     folder, recipe = options.out / options.task, RECIPES[options.task]
     folder.mkdir(parents=True, exist_ok=True)
@@ -60,7 +62,8 @@ def main() -> None:
         deploy_application(running.endpoint, only=STACKS)
         runs = play(options.task, recipe, running.data_dir, folder)
         compared = ("--run", runs[recipe.strategies[0]].run_id, *recipe.compare, "--out", str(folder))
-        print(edgetrain("compare", "--task", options.task, *compared, data_dir=running.data_dir))
+        printed = edgetrain("compare", "--task", options.task, *compared, data_dir=running.data_dir)
+    show("\n".join(line for line in printed.splitlines() if line.startswith("|")), options.task, options.write)
     for strategy, run in runs.items():
         print(f"{NAMES[strategy]}: {describe(run)}")
     if len(runs) > 1:

@@ -19,6 +19,7 @@ import numpy as np
 from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
+from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import keys
 from edgetrain.datasets.coco import CocoFolder
 from edgetrain.datasets.formats import COCO as COCO_FORMAT
@@ -108,6 +109,7 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, default=3, help="trainings of each way, whose scores are averaged (3)")
     parser.add_argument("--ways", nargs="+", choices=WAYS, default=WAYS, help="(all; tuned takes most of the time)")
     parser.add_argument("--out", type=Path, help="an empty folder that keeps the models")
+    add_write_option(parser, "docs/central.md")
     options = parser.parse_args()
     sets, refusals = find_sets(options.folder)
     if not sets:
@@ -119,10 +121,12 @@ def main() -> None:
         for name, collection in sets.items():
             folder = (options.out or Path(scratch)) / name
             columns[name] = dict(measure(Cameras(collection), options.ways, options.seeds, folder))
-    print(f"\n| AP50 / AP, mean of {options.seeds} (processor seconds) | {' | '.join(columns)} |")
-    print("| --- |" + " --- |" * len(columns))
-    for way in ("constant", *options.ways):
-        print(f"| {TITLES[way]} | {' | '.join(cell(column[way]) for column in columns.values())} |")
+    rows = ([TITLES[way], *(cell(column[way]) for column in columns.values())] for way in ("constant", *options.ways))
+    show(
+        markdown([f"AP50 / AP, mean of {options.seeds} (processor seconds)", *columns], rows),
+        "photographs",
+        options.write,
+    )
 
 
 def find_sets(folder: Path) -> tuple[dict[str, PictureCollection], list[str]]:

@@ -20,6 +20,7 @@ from typing import Final
 from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
+from benchmarks.tables import add_write_option, markdown, show
 from edgetrain import keys
 from edgetrain.detection.pictures import read_picture
 from edgetrain.runtime.detector import Detector
@@ -79,6 +80,7 @@ def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.pretrained", description=__doc__)
     parser.add_argument("folder", type=Path, metavar="FOLDER", help="COCO's pictures and annotations.")
     parser.add_argument("--split", default="val2017", help="The split to measure on (default: %(default)s).")
+    add_write_option(parser, "docs/pretrained.md")
     options = parser.parse_args()
     if not (options.folder / "annotations" / f"instances_{options.split}.json").is_file():
         parser.error(f"{options.folder} has no annotations/instances_{options.split}.json")
@@ -86,17 +88,18 @@ def main() -> None:
     with ProcessPoolExecutor(1, multiprocessing.get_context("forkserver"), max_tasks_per_child=1) as processes:
         processes.submit(int).result()
         models = {"ssd-mobilenet-v2": pretrained_files(), "detr-resnet-50": detr_files(_note)}
-        print("| model | classes | file | AP | AP50 | processor time for a picture | peak memory |")
-        print("| --- | --- | --- | --- | --- | --- | --- |")
+        rows = []
         for name, files in models.items():
             with tempfile.TemporaryDirectory() as scratch:
                 for file, body in files.items():
                     Path(scratch, file).write_bytes(body)
                 got = processes.submit(measure, Path(scratch), options.folder, options.split).result()
-            print(
-                f"| `{name}` | {got.classes} | {len(files[keys.MODEL_FILE]) / 1e6:.0f} MB | {got.ap:.3f} | {got.ap50:.3f} "
-                f"| {got.seconds:.2f} s | {got.peak_megabytes:.0f} MB |"
+            size, precisions = f"{len(files[keys.MODEL_FILE]) / 1e6:.0f} MB", (f"{got.ap:.3f}", f"{got.ap50:.3f}")
+            rows.append(
+                [f"`{name}`", got.classes, size, *precisions, f"{got.seconds:.2f} s", f"{got.peak_megabytes:.0f} MB"]
             )
+    head = ["`--model`", "classes", "file", "AP", "AP50", "processor time for a picture", "peak memory"]
+    show(markdown(head, rows), "pretrained", options.write)
 
 
 def _note(line: str) -> None:

@@ -114,7 +114,7 @@ TASKS: Final = {"digits": digits, "writers": writers}
 
 def ours(parts: list[ClientPart], setting: Setting) -> float:
     """Simulate a run and return its accuracy."""
-    privacy = {"privacy": {"clip_norm": CLIP_NORM, "noise_multiplier": setting.noise, "delta": DELTA}}
+    privacy = {"clip_norm": CLIP_NORM, "noise_multiplier": setting.noise, "delta": DELTA}
     run = edgetrain.simulate(
         Digits(),
         model=MODEL,
@@ -122,7 +122,7 @@ def ours(parts: list[ClientPart], setting: Setting) -> float:
         seed=setting.seed,
         rounds=setting.rounds,
         clients_per_round=setting.drawn,
-        **({} if setting.noise is None else privacy),
+        privacy=None if setting.noise is None else privacy,
     )
     return float(run.history["accuracy"][-LAST:].mean())
 

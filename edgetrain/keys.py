@@ -138,6 +138,11 @@ def program_file(task: str, program_id: str, name: str) -> str:
     return program_prefix(task, program_id) + name
 
 
+def seeded_weights(task: str, program_id: str, seed: int) -> str:
+    """Return the key of a program's initial weights that were drawn with another seed than the build's."""
+    return program_file(task, program_id, f"weights-{seed}.safetensors")
+
+
 def program_pointer(task: str) -> str:
     """Return the key of the record that names a task's current build. It is the only object of the task's programs that changes."""
     return f"{PROGRAMS_PREFIX}{task}/{POINTER_FILE}"

@@ -12,10 +12,11 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from edgetrain.cli.cloud import connection, endpoint_of_environment
+from edgetrain.cli.cloud import connection
 from edgetrain.cli.options import CloudName
 from edgetrain.contracts import RunInput
 from edgetrain.deployment.naming import prefix_of
+from edgetrain.sdk.clouds import endpoint_of_environment
 from edgetrain.sdk.connection import Connection
 
 TARGET_VARIABLE = "EDGETRAIN_TEST_TARGET"

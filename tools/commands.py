@@ -11,7 +11,7 @@ from edgetrain.cli.app import CONTENTS, app
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "commands.md"
 #: Options that have the same meaning wherever they occur.
-SHARED: Final = ("cloud", "data_dir", "as_json")
+SHARED: Final = ("cloud", "stack", "data_dir", "as_json")
 HEAD: Final = """\
 # Commands
 

@@ -7,10 +7,9 @@ from edgetrain.contracts import RunInput
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import CostLine, kept_bytes, lines_of
 from edgetrain.reporting.facts import CountedRound
+from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "costs.md"
-BEGIN: Final = "<!-- costs: made by `python -m tools.costs` -->"
-END: Final = "<!-- end of costs -->"
 #: The example: what the page says above the table.
 COHORTS: Final = (10, 100, 1_000)
 MOST_FUNCTIONS: Final = 100
@@ -29,14 +28,7 @@ COLUMNS: Final = {
 
 def main() -> None:
     """Write the table into the page."""
-    PAGE.write_text(with_table(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
-
-
-def with_table(page: str) -> str:
-    """Return the page with the current table."""
-    before, _, rest = page.partition(BEGIN)
-    _, _, after = rest.partition(END)
-    return f"{before}{BEGIN}\n{table()}\n{END}{after}"
+    pages.put(PAGE, table(), "costs")
 
 
 def table() -> str:

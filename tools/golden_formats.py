@@ -68,7 +68,9 @@ def masks_cases() -> list[dict[str, Any]]:
 def int8_cases() -> list[dict[str, Any]]:
     """Return whole files in the format int8, with and without statistics."""
     rng = np.random.default_rng(0)
-    delta = {tensor.name: rng.normal(size=tensor.shape).astype(np.float32) / 50 for tensor in WEIGHTS}
+    delta = {
+        tensor.name: (rng.normal(size=tensor.shape).astype(np.float32) / 50).astype(np.float32) for tensor in WEIGHTS
+    }
     delta["bias"][:] = 0
     terms = golden_terms(3, ClientSettings(), 7).model_copy(update={"run_id": "digits-1"})
     tensors = [

@@ -7,12 +7,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.infrastructure.reading import STACKS, listed, short, statements, text
+from tools import pages
 
 DOCS: Final = Path(__file__).parents[1] / "docs"
 PAGE: Final = DOCS / "reference" / "grants.md"
 SNAPSHOTS: Final = DOCS.parent / "tests" / "infrastructure" / "snapshots"
-BEGIN: Final = "<!-- grants: made by `python -m tools.grants` -->"
-END: Final = "<!-- end of grants -->"
 #: A reference to a resource or to a pseudo parameter such as `AWS::Region`.
 REFERENCE: Final = re.compile(r"\$\{(?:AWS::)?([A-Za-z]+)(?:\.Arn)?\}")
 HEAD: Final = ("| role | actions | on | where |", "| --- | --- | --- | --- |")
@@ -20,14 +19,7 @@ HEAD: Final = ("| role | actions | on | where |", "| --- | --- | --- | --- |")
 
 def main() -> None:
     """Write the table into the page."""
-    PAGE.write_text(with_table(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
-
-
-def with_table(page: str) -> str:
-    """Return the page with the current table."""
-    before, _, rest = page.partition(BEGIN)
-    _, _, after = rest.partition(END)
-    return f"{before}{BEGIN}\n{table()}\n{END}{after}"
+    pages.put(PAGE, table(), "grants")
 
 
 def table() -> str:

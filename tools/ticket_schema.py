@@ -16,7 +16,7 @@ KEYWORDS: Final = ("type", "enum", "required")
 class _AsSent(GenerateJsonSchema):
     """A field is required unless it may be left out of the JSON."""
 
-    def field_is_required(self, field: Any, _total: bool = True, **_named: Any) -> bool:
+    def field_is_required(self, field: Any, total: bool) -> bool:  # noqa: ARG002
         return field.get("serialization_exclude_if") is None
 
 
@@ -24,7 +24,7 @@ def _plain(schema: dict[str, Any], definitions: dict[str, Any]) -> dict[str, Any
     """Return a schema with only its structure, and without references."""
     if "$ref" in schema:
         return _plain(definitions[schema["$ref"].rpartition("/")[2]], definitions)
-    plain = {name: schema[name] for name in KEYWORDS if name in schema}
+    plain: dict[str, Any] = {name: schema[name] for name in KEYWORDS if name in schema}
     if "anyOf" in schema:
         plain["anyOf"] = [_plain(one, definitions) for one in schema["anyOf"]]
     if "items" in schema:

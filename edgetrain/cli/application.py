@@ -6,16 +6,16 @@ from collections.abc import Sequence
 from typing import Any, ClassVar
 
 import typer
-from typer.core import TyperGroup
 
 from edgetrain.cli import console, failures
+from edgetrain.cli.groups import Group
 from edgetrain.errors import Interrupted
 
 VERBOSE = "--verbose"
 JSON = "--json"
 
 
-class Application(TyperGroup):
+class Application(Group):
     """Commands that end with exit code 0 (success), 2 (a user error) or 1 (any other failure)."""
 
     #: The commands in the order of the table of contents.

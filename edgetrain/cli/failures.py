@@ -41,6 +41,7 @@ EXTRAS = {
     "huggingface_hub": "tasks",
     "ijson": "tasks",
     "keras": "tasks",
+    "loky": "tasks",
     "matplotlib": "plots",
     "playwright": "see",
     "moto": "local",

@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING
 
 from edgetrain.cli import console, scores
 from edgetrain.cli.application import give_up
-from edgetrain.cli.cloud import poll_interval
 from edgetrain.errors import Interrupted, RunNotFound
+from edgetrain.sdk.clouds import poll_interval
 
 if TYPE_CHECKING:
     from rich.console import Console, RenderableType
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from edgetrain.federated.refusal_groups import Refused
     from edgetrain.sdk.federation import Federation
     from edgetrain.sdk.following import RunProgress
+    from edgetrain.sdk.public.runs import Run
     from edgetrain.sdk.run_documents import RoundDocument, RunDocument
     from edgetrain.stores.starting import StartedRun
 
@@ -24,6 +25,11 @@ COLUMNS = ("round", "trained", "refused", "examples", "loss", "accuracy", "secon
 SCORE = "accuracy"
 #: Terminal lines that are not available for finished rounds: headings, the current round, progress bar, prompt.
 LINES_BESIDE = 8
+
+
+def follow_started(run: "Run", *, as_json: bool) -> None:
+    """Follow a run of the Python API, as `follow_to_the_end` does. The table shows more of a round than `Run.wait`."""
+    follow_to_the_end(run._session.federation, run._started, as_json=as_json)
 
 
 def follow_to_the_end(federation: "Federation", run: "StartedRun", *, as_json: bool) -> None:

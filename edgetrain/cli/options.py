@@ -1,10 +1,14 @@
 """Options that several commands share."""
 
+from contextvars import ContextVar
 from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
 
 import typer
+
+from edgetrain.deployment.naming import STACK_VARIABLE
+from edgetrain.sdk.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
 
 
 class CloudName(StrEnum):
@@ -45,7 +49,7 @@ DataDir = Annotated[
     Path | None,
     typer.Option(
         "--data-dir",
-        envvar="EDGETRAIN_DATA_DIR",
+        envvar=DATA_DIR_VARIABLE,
         help="Data directory of the embedded cloud (default: .edgetrain in the project).",
         show_default=False,
     ),
@@ -54,7 +58,20 @@ Cloud = Annotated[
     CloudName,
     typer.Option(
         "--cloud",
-        envvar="EDGETRAIN_CLOUD",
+        envvar=CLOUD_VARIABLE,
         help="`local`: the embedded cloud, or the endpoint in AWS_ENDPOINT_URL. `aws`: AWS, with your credentials.",
     ),
 ]
+#: Every command with `Cloud` has it (`edgetrain.cli.groups`).
+Stack = Annotated[
+    str | None,
+    typer.Option(
+        "--stack",
+        envvar=STACK_VARIABLE,
+        metavar="NAME",
+        help="Your own stack with the construct FederatedTraining (default: Edgetrain's application).",
+        show_default=False,
+    ),
+]
+#: Its value in the command that is running.
+CHOSEN_STACK: ContextVar[str | None] = ContextVar("stack", default=None)

@@ -245,6 +245,13 @@ class RunInput(Contract):
         default=None, ge=1, description="Start from the weights of this published version."
     )
     seed: int = Field(default=0, ge=0, lt=2**63)
+    initial_seed: int | None = Field(
+        default=None,
+        ge=0,
+        lt=2**32,
+        exclude_if=lambda seed: seed is None,
+        description="Start from the initial weights that `edgetrain federate --initial-seed` has drawn with this seed.",
+    )
     run_id: Identifier | None = None
     max_concurrency: int = Field(default=10, ge=1, le=1000)
     updates_per_tile: int = Field(default=64, ge=1, le=limits.MAX_COHORT)
@@ -270,6 +277,10 @@ class RunInput(Contract):
 
     @model_validator(mode="after")
     def _consistent(self) -> Self:
+        if self.initial_seed is not None and self.base_version is not None:
+            raise ValueError(
+                "initial_seed and base_version: expected one of them, since each chooses the first weights"
+            )
         if self.min_clients is not None and self.min_clients > self.clients_per_round:
             raise ValueError(f"min_clients: expected at most clients_per_round ({self.clients_per_round})")
         return self

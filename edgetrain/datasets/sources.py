@@ -17,6 +17,8 @@ from edgetrain.tasks.calls import checked_examples as checked_examples
 ENCODING: Final = 8
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MOST_EXAMPLES: Final = 10_000
+#: The `client` of a test part that belongs to none.
+NO_CLIENT: Final = ""
 
 
 @dataclass(frozen=True)
@@ -71,6 +73,8 @@ class ClientSource(ABC):
 
     #: The source's name wherever the data set is shown.
     kind: ClassVar[str]
+    #: Whether a part of `NO_CLIENT` is the test set. Otherwise it is drawn from the clients' test parts.
+    has_common_test: ClassVar[bool] = False
     #: Names of the classes, if the data define them.
     labels: tuple[str, ...] = ()
     #: A sentence about each kind of omission. The list is complete once the parts were read.

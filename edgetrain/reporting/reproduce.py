@@ -7,32 +7,12 @@ from typing import Any, Final
 
 from edgetrain.contracts import DataIndex, RunDefaults, RunInput
 from edgetrain.federated.data_and_program import import_command
+from edgetrain.federated.run_options import FLAGS
 from edgetrain.reporting.numbers import exact
 
-#: Field of a run's input -> option of `edgetrain federate`. Fields without an option are passed with `--input`.
-OPTIONS: Final = {
-    "task": "--task",
-    "rounds": "--rounds",
-    "clients_per_round": "--clients-per-round",
-    "strategy.name": "--strategy",
-    "strategy.server_learning_rate": "--server-learning-rate",
-    "strategy.weighting": "--weighting",
-    "client.epochs": "--epochs",
-    "client.steps": "--steps",
-    "client.batch_size": "--batch-size",
-    "client.optimizer": "--optimizer",
-    "client.learning_rate": "--learning-rate",
-    "client.proximal_mu": "--proximal-mu",
-    "client.clip_norm": "--clip-norm",
-    "norm_statistics": "--norm-statistics",
-    "secure_aggregation": "--secure-aggregation",
-    "min_clients": "--min-clients",
-    "round_timeout_seconds": "--round-timeout",
-    "max_concurrency": "--max-concurrency",
-    "evaluation_clients": "--evaluation-clients",
-    "seed": "--seed",
-    "run_id": "--run-id",
-}
+#: Field of a run's input -> option of `edgetrain federate`. Other fields are passed with `--input`. `--devices` would change the
+#: meaning of `--clients-per-round`.
+OPTIONS: Final = {"task": "--task"} | {name: option for name, option in FLAGS.items() if name != "cohort.device"}
 #: Included even if they equal the defaults, which may change.
 ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
 

@@ -16,6 +16,7 @@ from edgetrain.contracts import (
     DataIndex,
     FileEntry,
     Manifest,
+    ProgramPointer,
     RunInput,
     RunPosition,
     RunRecord,
@@ -139,7 +140,7 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
             f"target.metric is {run_input.target.metric!r}: expected one of {', '.join(['loss', *spec.metrics])}"
         )
     read_strategy_code(stores.models, run_input.strategy)
-    weights = file_of(program, keys.WEIGHTS_FILE) if run_input.base_version is None else _base(stores, run_input, spec)
+    weights = _first_weights(stores, run_input, program, spec)
     client, initial_sha256 = _client_settings(run_input, spec), weights.sha256
     if client.shared_moments:
         body = read_verified(stores.models, weights.key, weights.sha256)
@@ -176,6 +177,26 @@ def _client_settings(run_input: RunInput, spec: TaskSpec) -> ClientSettings:
     if run_input.client.shared_moments and client.optimizer != "adam":
         raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
     return client
+
+
+def _first_weights(stores: RoundStores, run_input: RunInput, program: ProgramPointer, spec: TaskSpec) -> FileEntry:
+    """Return the weights with which the run begins.
+
+    Raises:
+        ModelNotFound, InvalidRunInput: the weights that the input names do not exist, or do not fit.
+    """
+    if run_input.base_version is not None:
+        return _base(stores, run_input, spec)
+    if run_input.initial_seed is None:
+        return file_of(program, keys.WEIGHTS_FILE)
+    key = keys.seeded_weights(run_input.task, program.program_id, run_input.initial_seed)
+    stored = stores.models.find(key)
+    if stored is None:
+        raise InvalidRunInput(
+            f"initial_seed is {run_input.initial_seed}, but no weights were drawn with it, which needs Keras: start the first such run "
+            "with `edgetrain federate --initial-seed`"
+        )
+    return FileEntry(name=keys.WEIGHTS_FILE, key=key, sha256=stored.sha256, size=stored.size)
 
 
 def _base(stores: RoundStores, run_input: RunInput, spec: TaskSpec) -> FileEntry:
@@ -234,12 +255,12 @@ def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
     """Store the initial model, after the run's record: it pins the program, so a new build in the meantime changes nothing."""
     key = keys.global_model(record.run_id, 0)
     if stores.runs.find(key) is None:
-        base = record.input.base_version
-        weights = (
-            keys.program_file(record.task, record.program_id, keys.WEIGHTS_FILE)
-            if base is None
-            else keys.model_file(record.task, base, keys.WEIGHTS_FILE)
-        )
+        base, seed = record.input.base_version, record.input.initial_seed
+        weights = keys.program_file(record.task, record.program_id, keys.WEIGHTS_FILE)
+        if base is not None:
+            weights = keys.model_file(record.task, base, keys.WEIGHTS_FILE)
+        elif seed is not None:
+            weights = keys.seeded_weights(record.task, record.program_id, seed)
         body = stores.models.get(weights)
         if record.client.shared_moments:
             body = _with_moments(body, read_exchanged(stores, record))

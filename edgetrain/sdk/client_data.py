@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sized
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Final
@@ -11,7 +11,7 @@ import numpy as np
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
-from edgetrain.datasets.sources import ClientPart, ClientSource
+from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.sdk.data import dataset_id_of, encoded_pieces, make_current, store_examples, store_index
 from edgetrain.sdk.encoding import Counts, count_labels, encoding_of, identity_of
@@ -47,7 +47,7 @@ class _Import:
         """Store a part, unless it exists, and record it. Thread-safe. Returns the part unless it is for training."""
         if self.pictures is not None:
             self.pictures.put(part)
-        if part.validation:
+        if part.validation or part.client == NO_CLIENT:
             return part
         key_of = keys.client_test_data if part.held_out else keys.client_data
         key = key_of(self.task, self.dataset_id, part.client)
@@ -115,7 +115,7 @@ def store_clients(
         DataFileInvalid: a file does not have the expected layout.
         DataInvalid: a stored object of this data set was modified.
     """
-    source.earlier_columns = _columns_now(federation.data, task.name)
+    source.earlier_columns = columns_now(federation.data, task.name)
     settings = {**source.description(), "test_examples": test_examples, "seed": seed}
     encoding = encoding_of(task, source.labels)
     dataset_id = dataset_id_of(task.name, {**settings, **identity_of(task, encoding)}, [])
@@ -131,11 +131,12 @@ def store_clients(
         test_examples = min(test_examples, max(1, limits.MEASURED_PICTURES_BYTES // task.x.size))
     tests, validations = HeldOutSample(test_examples, seed), HeldOutSample(test_examples, seed)
     for number, held_out in enumerate(_stored(done, source)):
-        if held_out is not None:
+        if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
             (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
         if progress is not None:
             progress(number + 1, len(source))
-    for part, entries in (("training", done.clients), ("test", done.client_tests)):
+    parts: tuple[tuple[str, Sized], ...] = (("training", done.clients), ("test", tests))
+    for part, entries in parts:
         if not entries:
             raise DataFileInvalid(
                 f"task {task.name}: the {source.kind} data have no {part} examples: expected at least one"
@@ -167,7 +168,7 @@ def _store_sample(data: ObjectStore, key: str, sample: HeldOutSample) -> FileEnt
     return FileEntry(name=key.rsplit("/", 1)[-1], key=key, sha256=stored.sha256, size=stored.size)
 
 
-def _columns_now(data: ObjectStore, task: str) -> tuple[str, ...]:
+def columns_now(data: ObjectStore, task: str) -> tuple[str, ...]:
     """Return the columns of the task's current data, if it was imported from tables."""
     pointer = find_record(data, keys.dataset_pointer(task), DatasetPointer)
     index = None if pointer is None else find_record(data, pointer.index_key, DataIndex)

@@ -16,6 +16,7 @@ from edgetrain.stores.base import read_record
 from edgetrain.stores.current_task import file_of, find_index, read_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import models_of
+from edgetrain.tasks.compiler.built_programs import BuiltProgram
 
 Progress = Callable[[str], None]
 
@@ -29,12 +30,14 @@ def import_task(
     model: str | None = None,
     progress: Progress,
     stored: Callable[[int, int], None] | None = None,
+    built: BuiltProgram | None = None,
 ) -> ImportDocument:
     """Build the program, store the data, and make both current when everything is stored.
 
     `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`. `model` defaults to the
     current one, or to the task's first; for `detection`, to the one that was chosen by name, or to the one that suits the data.
-    `stored` receives the number of stored objects and the total. An interrupted import does not affect runs.
+    `stored` receives the number of stored objects and the total. `built` is the result of `build_for`, if the caller has it. An interrupted
+    import does not affect runs.
 
     Raises:
         UsageError: the number of clients, alpha or the model is invalid.
@@ -49,7 +52,7 @@ def import_task(
     elif model is None and (earlier := find_index(federation.data, task.name)) is not None:
         model = earlier.source.get(MODEL)
     task = fitted_task(task, split, model)
-    built = load_or_build(task, model, progress=progress)
+    built = built or load_or_build(task, model, progress=progress)
     if isinstance(split, Split):
         index = store_split(federation, task, split, stored)
     else:
@@ -77,6 +80,13 @@ def import_task(
         program_id=built.program_id,
         program_uploaded=uploaded,
     )
+
+
+def build_for(task: Task, data: Split | ClientSource, model: str | None, progress: Progress) -> BuiltProgram:
+    """Return the program of a task for these data, for the first import into a federation."""
+    from edgetrain.tasks.compiler.building import load_or_build
+
+    return load_or_build(fitted_task(task, data, model), model, progress=progress)
 
 
 def fitted_task(task: Task, data: Split | ClientSource | None, model: str | None) -> Task:

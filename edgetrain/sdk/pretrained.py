@@ -130,3 +130,10 @@ def _document(manifest: Manifest, *, imported: bool) -> PretrainedDocument:
         licence=manifest.lineage["licence"],
         files=manifest.files,
     )
+
+
+def register_first_detector(federation: Federation, say: Callable[[str], None]) -> None:
+    """Register the small detector, unless the deployment has a version of its task."""
+    if next(list_models(federation, objects.TASK), None) is None:
+        detector = import_pretrained(federation)
+        say(f"registered {detector.task} version {detector.version} from {detector.source}")

@@ -23,7 +23,7 @@ class UpdateDocument(Document):
 
     client: str
     key: str = Field(
-        description="Key in RunsBucket. The object has safetensors: float32 deltas with the global model's tensor names."
+        description="Key in RunsBucket. The object has safetensors: deltas in the run's format (docs/protocol.md)."
     )
     version_id: str = Field(description="S3 version of the object that was aggregated.")
     num_examples: int

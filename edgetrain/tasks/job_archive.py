@@ -1,6 +1,7 @@
 """The archive with the parts of a task that the training image lacks: the user's source files, and the pretrained detector."""
 
 import os
+import tempfile
 from pathlib import Path
 from typing import Final
 
@@ -9,13 +10,15 @@ from edgetrain.support.archives import pack, unpack
 from edgetrain.tasks import objects
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
-from edgetrain.tasks.own import file_of_task
+from edgetrain.tasks.own import IN_MEMORY, file_of_task
+from edgetrain.tasks.silence import quiet
 from edgetrain.tasks.sources import files_of
 
 #: Its folders, and the file that names the task's own file among the sources.
 SOURCES: Final = "sources"
 PRETRAINED: Final = "pretrained"
 ENTRY: Final = "entry.txt"
+MODEL: Final = "model.keras"
 
 
 def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
@@ -27,10 +30,36 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
     files, file = dict[str, bytes](), file_of_task(task)
     if file is not None:
         files |= {f"{SOURCES}/{name}": body for name, body in files_of(file).items()} | {ENTRY: file.name.encode()}
+    if type(task).__module__ == IN_MEMORY:
+        files |= _saved_model(task)
+        if not files:
+            return None
     # A detector's frozen layers may have been read from `objects` by the task itself.
     if keys.LICENSE_FILE in built.files or (built.spec.kind == "detection" and built.spec.constants):
         files |= {f"{PRETRAINED}/{name}": body for name, body in objects.pretrained_files().items()}
     return pack(files) if files else None
+
+
+def _saved_model(task: Task) -> dict[str, bytes]:
+    """Return a task's file for a model in memory, with the model. There is none if another process could not load it."""
+    import keras
+
+    from edgetrain.tasks.compiler.building import INITIAL_SEED
+    from edgetrain.tasks.compiler.exporting import seeded
+
+    with quiet(), tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, MODEL)
+        try:
+            seeded(next(iter(task.models().values())), INITIAL_SEED).save(path)
+            keras.models.load_model(path)
+        except (
+            NotImplementedError,
+            TypeError,
+            ValueError,
+        ):  # its own layers or functions; `prepare_job` asks for a file then
+            return {}
+        source = f"import keras\n\nname = {task.name!r}\nlabels = {task.labels!r}\nmodel = keras.models.load_model({MODEL!r})\n"
+        return {f"{SOURCES}/{MODEL}": path.read_bytes(), f"{SOURCES}/task.py": source.encode(), ENTRY: b"task.py"}
 
 
 def use_archive(body: bytes, folder: Path) -> Path | None:

@@ -93,7 +93,7 @@ def prepare_keras(source: bytes) -> None:
         keras.utils.set_random_seed(SEED)
 
 
-def short_task(module: ModuleType, path: Path, source_sha256: str) -> type[ShortTask] | None:
+def short_task(module: ModuleType, path: Path, source_sha256: str | None) -> type[ShortTask] | None:
     """Return the task of a file that has a `model`, otherwise None.
 
     Raises:

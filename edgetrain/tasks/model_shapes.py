@@ -40,13 +40,16 @@ class ModelShapes:
     frozen: int = 0
 
 
-def shapes_of(build: Callable[[], Any], source_sha256: str) -> ModelShapes:
-    """Return a model's shapes from the user's cache folder, or build the model to find them.
+def shapes_of(build: Callable[[], Any], source_sha256: str | None) -> ModelShapes:
+    """Return a model's shapes from the user's cache folder, or build the model to find them. One without a source is always built.
 
     Raises:
         TaskInvalid: it is not a Keras model whose inputs and outputs have known shapes.
         ExtraMissing: Keras is not installed.
     """
+    if source_sha256 is None:
+        with quiet():
+            return _shapes(build())
     try:
         key = [FORMAT, source_sha256, metadata.version("keras")]
     except metadata.PackageNotFoundError as error:

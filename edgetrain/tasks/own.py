@@ -4,7 +4,7 @@ import hashlib
 import inspect
 import re
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 from types import ModuleType
@@ -24,6 +24,8 @@ GROUP: Final = "edgetrain.tasks"
 ENDING: Final = ".py"
 #: Attribute of an executed file's module: the SHA-256 of the executed sources. The files may have changed since.
 SOURCE_SHA256: Final = "__source_sha256__"
+#: The module of a task that `task_of_model` made. Messages name it in place of a file.
+IN_MEMORY: Final = "the given model"
 
 
 def _is_name(value: Any) -> bool:
@@ -92,6 +94,24 @@ def task_of_file(path: Path) -> Task:
             "returns a Keras model"
         )
     return _checked(short, str(path))
+
+
+def task_of_model(model: Any, name: str, labels: Sequence[str] | None = None) -> Task:
+    """Return the task of a Keras model in memory, or of a function that builds one, as if a file had only this `model`.
+
+    It has no source, so its program is never taken from the cache.
+
+    Raises:
+        TaskInvalid: the model has unknown shapes, or the name or the labels are invalid.
+    """
+    module = sys.modules[IN_MEMORY] = ModuleType(IN_MEMORY)
+    vars(module).update({"model": model, "name": name} | ({} if labels is None else {"labels": tuple(labels)}))
+    kind = short_task(module, Path(name), None)
+    if kind is None:
+        raise TaskInvalid(
+            f"the model is {type(model).__name__}: expected a Keras model, or a function that returns one"
+        )
+    return _checked(kind, IN_MEMORY)
 
 
 def file_of_task(task: Task) -> Path | None:

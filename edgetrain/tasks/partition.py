@@ -31,11 +31,7 @@ def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed:
     Raises:
         ValueError: there are too few examples for so many clients, or alpha is not positive.
     """
-    if clients < 1 or len(labels) < FEWEST_EXAMPLES * clients:
-        raise ValueError(
-            f"the number of clients is {clients}: expected 1 to {len(labels) // FEWEST_EXAMPLES} ({len(labels)} examples, at least "
-            f"{FEWEST_EXAMPLES} each)"
-        )
+    _check_clients(clients, len(labels))
     if not 0 < alpha < float("inf"):
         raise ValueError(f"alpha is {alpha}: expected a positive number")
     rng = np.random.default_rng(seed)
@@ -49,3 +45,37 @@ def dirichlet(labels: npt.NDArray[np.integer], clients: int, alpha: float, seed:
         while len(part) < FEWEST_EXAMPLES:
             part.append(max(parts, key=len).pop())
     return [np.sort(np.asarray(part, np.int64)) for part in parts]
+
+
+def iid(examples: int, clients: int, seed: int) -> list[npt.NDArray[np.int64]]:
+    """Return the indices of each client's examples: a random part, of the same size for all.
+
+    Raises:
+        ValueError: there are too few examples for so many clients.
+    """
+    _check_clients(clients, examples)
+    return [np.sort(part) for part in np.array_split(np.random.default_rng(seed).permutation(examples), clients)]
+
+
+def shards(labels: npt.NDArray[np.integer], clients: int, each: int, seed: int) -> list[npt.NDArray[np.int64]]:
+    """Return the indices of each client's examples: they are sorted by label and cut into shards, and a client gets `each` at random.
+
+    McMahan et al.: "Communication-Efficient Learning of Deep Networks from Decentralized Data" (2017), section 3.
+
+    Raises:
+        ValueError: there are too few examples for so many clients or shards.
+    """
+    _check_clients(clients, len(labels))
+    if not 1 <= each <= len(labels) // clients:
+        raise ValueError(f"the number of shards per client is {each}: expected 1 to {len(labels) // clients}")
+    pieces = np.array_split(np.argsort(labels, kind="stable"), clients * each)
+    dealt = np.random.default_rng(seed).permutation(len(pieces)).reshape(clients, each)
+    return [np.sort(np.concatenate([pieces[number] for number in hand])) for hand in dealt]
+
+
+def _check_clients(clients: int, examples: int) -> None:
+    if clients < 1 or examples < FEWEST_EXAMPLES * clients:
+        raise ValueError(
+            f"the number of clients is {clients}: expected 1 to {examples // FEWEST_EXAMPLES} ({examples} examples, at least "
+            f"{FEWEST_EXAMPLES} each)"
+        )

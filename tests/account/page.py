@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests import doc_tables
 from tests.session_cloud import PROJECT
+from tools import pages
 
 PAGE = PROJECT / "docs" / "reference" / "aws-tests.md"
 #: Table columns after feature and test.
@@ -59,13 +59,13 @@ class Recorder:
 
 def write(outcomes: Mapping[str, Outcome], cloud: str, when_and_where: str, page: Path = PAGE) -> None:
     """Write the results into the cloud's column. The other column, and tests that did not run, stay unchanged."""
-    rows = {test: cells for test, *cells in _rows(doc_tables.standing(page))}
+    rows = {test: cells for test, *cells in _rows(pages.standing(page))}
     column = 1 + CLOUDS.index(cloud)
     for test, outcome in outcomes.items():
         cells = rows.setdefault(test, ["", *(NOT_YET for _ in CLOUDS)])
         cells[0], cells[column] = outcome.feature, outcome.text(when_and_where)
     table = "\n".join(_lines(sorted(rows.items(), key=lambda row: (row[1][0], row[0]))))
-    doc_tables.put(page, table)
+    pages.put(page, table)
 
 
 def _rows(table: str) -> Iterator[list[str]]:

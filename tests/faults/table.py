@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from tests import doc_tables
 from tests.faults.players import BROKEN, HOWS, Verdict
+from tools import pages
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "faults.md"
 
@@ -26,7 +26,7 @@ def show_table(verdicts: Sequence[Verdict], played: str) -> str:
 
 def write_table(verdicts: Sequence[Verdict], name: str, page: Path = PAGE) -> None:
     """Write the table into its page, between the markers with this name."""
-    doc_tables.put(page, show_table(verdicts, name), name)
+    pages.put(page, show_table(verdicts, name), name)
 
 
 def _counted(pairs: Iterable[tuple[str, str]]) -> dict[str, Counter[str]]:

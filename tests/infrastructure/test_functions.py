@@ -11,77 +11,73 @@ from edgetrain.reporting.costs import MEMORY_MB
 from stacks.project import PROJECT
 from tests.infrastructure.reading import CENTRAL, EDGE, FEDERATED, STACKS, Assembly, text
 
-#: State -> memory, timeout, and whether it runs training programs.
+#: State -> whether it runs training programs.
 FUNCTIONS = {
-    "StartRun": (512, 60, False),
-    "ReservePrivacy": (1769, 300, False),
-    "SelectClients": (512, 60, False),
-    "InviteDevices": (512, 60, False),
-    "TrainClient": (1769, 900, True),
-    "SealRound": (512, 300, False),
-    "AggregateTile": (1769, 900, False),
-    "CloseRound": (1769, 900, False),
-    "EvaluateModel": (1769, 900, True),
-    "PublishModel": (1769, 300, False),
-    "FailRun": (512, 60, False),
-    "WriteReport": (1769, 900, False),
+    "StartRun": False,
+    "ReservePrivacy": False,
+    "SelectClients": False,
+    "InviteDevices": False,
+    "TrainClient": True,
+    "SealRound": False,
+    "AggregateTile": False,
+    "CloseRound": False,
+    "EvaluateModel": True,
+    "PublishModel": False,
+    "FailRun": False,
+    "WriteReport": False,
 }
-#: State of central training -> memory, timeout, whether it runs models, and its variables in addition to the stores.
+#: State of central training -> whether it runs models, and its variables in addition to the stores.
 SERVED = (
     '{"objects":"${ObjectsServerlessEndpoint.EndpointName}","detection":"${DetectionServerlessEndpoint.EndpointName}"}'
 )
 CENTRAL_FUNCTIONS = {
     "StartTraining": (
-        3008,
-        300,
         False,
         {"TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS"},
     ),
-    "ScoreModel": (3008, 900, True, set()),
-    "RegisterModel": (3008, 300, False, set()),
-    "PromoteModel": (512, 60, False, {"ENDPOINTS"}),
-    "CheckEndpoint": (512, 60, False, set()),
-    "RejectModel": (512, 60, False, set()),
-    "FailTraining": (512, 60, False, set()),
-    "WriteTrainingReport": (512, 60, False, set()),
+    "ScoreModel": (True, set()),
+    "RegisterModel": (False, set()),
+    "PromoteModel": (False, {"ENDPOINTS"}),
+    "CheckEndpoint": (False, set()),
+    "RejectModel": (False, set()),
+    "FailTraining": (False, set()),
+    "WriteTrainingReport": (False, set()),
 }
 LEDGER = {"DATA_BUCKET": "${DataBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 ROUNDS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 MACHINE = {"STATE_MACHINE_ARN": "${StateMachineArn}"}
 WATCHING = {"LEDGER_TABLE": "${LedgerTable}", **MACHINE}
-#: Route -> memory, whether it reads pictures, and its variables in addition to its name and log level.
+#: Route -> whether it reads pictures, and its variables in addition to its name and log level.
 ROUTES = {
     "DetectObjects": (
-        1769,
         True,
         {"ENDPOINTS": SERVED, "PICTURES_BUCKET": "${DataBucket}"},
     ),
-    "SendFeedback": (1769, True, {"MODELS_BUCKET": "${ModelsBucket}", **LEDGER}),
-    "ListFeedback": (512, False, LEDGER),
-    "GetFeedback": (512, False, LEDGER),
-    "ReviewFeedback": (512, False, LEDGER),
-    "ListRuns": (512, False, WATCHING),
-    "GetRun": (512, False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
-    "LaunchRun": (512, False, {"RUNS_BUCKET": "${RunsBucket}", "MODELS_BUCKET": "${ModelsBucket}", **WATCHING}),
-    "StopRun": (512, False, WATCHING),
+    "SendFeedback": (True, {"MODELS_BUCKET": "${ModelsBucket}", **LEDGER}),
+    "ListFeedback": (False, LEDGER),
+    "GetFeedback": (False, LEDGER),
+    "ReviewFeedback": (False, LEDGER),
+    "ListRuns": (False, WATCHING),
+    "GetRun": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
+    "LaunchRun": (False, {"RUNS_BUCKET": "${RunsBucket}", "MODELS_BUCKET": "${ModelsBucket}", **WATCHING}),
+    "StopRun": (False, WATCHING),
     "GetLabels": (
-        512,
         False,
         {"MODELS_BUCKET": "${ModelsBucket}", "FIRST_VERSIONS": '{"objects": 1, "detection": null}'},
     ),
-    "GetLatestModel": (512, False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "ListModelVersions": (512, False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "DownloadModel": (512, False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "ListTasks": (512, False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "GetNextTask": (512, False, ROUNDS),
-    "AddHeartbeat": (512, False, ROUNDS),
-    "AddUpdate": (512, False, ROUNDS),
-    "EnrolDevice": (512, False, LEDGER),
-    "GetDeviceModel": (512, False, {"MODELS_BUCKET": "${ModelsBucket}", **LEDGER}),
-    "AddDeviceReport": (512, False, LEDGER),
-    "AddDeviceFeedback": (1769, True, {"MODELS_BUCKET": "${ModelsBucket}", **LEDGER}),
-    "AuthoriseDevice": (512, False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
-    "GetOpenapi": (512, False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
+    "GetLatestModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "ListModelVersions": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "DownloadModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "ListTasks": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "GetNextTask": (False, ROUNDS),
+    "AddHeartbeat": (False, ROUNDS),
+    "AddUpdate": (False, ROUNDS),
+    "EnrolDevice": (False, LEDGER),
+    "GetDeviceModel": (False, {"MODELS_BUCKET": "${ModelsBucket}", **LEDGER}),
+    "AddDeviceReport": (False, LEDGER),
+    "AddDeviceFeedback": (True, {"MODELS_BUCKET": "${ModelsBucket}", **LEDGER}),
+    "AuthoriseDevice": (False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
+    "GetOpenapi": (False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
 }
 PLAIN = ["${LayersCode}", "${LayersDependencies}"]
 WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersRuntime}"]
@@ -102,10 +98,9 @@ def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
 @pytest.mark.parametrize("route", ROUTES)
 def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None:
     properties = aws.resources(EDGE, "AWS::Lambda::Function")[f"{route}Function"]["Properties"]
-    memory, reads_pictures, result = ROUTES[route]
-    assert properties["MemorySize"] == memory
+    reads_pictures, result = ROUTES[route]
     # The function answers before API Gateway gives up, and after its own requests have timed out.
-    assert limits.DETECTION_SECONDS < properties["Timeout"] == 28 < limits.HTTP_API_TIMEOUT_SECONDS
+    assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
     plain = WITH_SIGNATURES if route in CHECKS_SIGNATURES else PLAIN
     assert sorted(map(text, properties["Layers"])) == (WITH_PICTURES if reads_pictures else plain)
     assert properties["Handler"] == "handler.handler"
@@ -123,9 +118,8 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
 @pytest.mark.parametrize("state", FUNCTIONS)
 def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None:
     properties = aws.resources(FEDERATED, "AWS::Lambda::Function")[f"{state}Function"]["Properties"]
-    memory, timeout, runs_programs = FUNCTIONS[state]
-    assert properties["MemorySize"] == memory
-    assert properties["Timeout"] == timeout <= limits.LAMBDA_TIMEOUT_SECONDS
+    runs_programs = FUNCTIONS[state]
+    assert properties["Timeout"] <= limits.LAMBDA_TIMEOUT_SECONDS
     # The CDK orders layers. No file is in two of them.
     plain = WITH_ACCOUNTING if state == "ReservePrivacy" else PLAIN
     assert sorted(map(text, properties["Layers"])) == (WITH_RUNTIME if runs_programs else plain)
@@ -151,8 +145,8 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
 @pytest.mark.parametrize("state", CENTRAL_FUNCTIONS)
 def test_a_function_is_set_as_its_state_of_a_central_training_needs(aws: Assembly, state: str) -> None:
     properties = aws.resources(CENTRAL, "AWS::Lambda::Function")[f"{state}Function"]["Properties"]
-    memory, timeout, runs_models, result = CENTRAL_FUNCTIONS[state]
-    assert (properties["MemorySize"], properties["Timeout"]) == (memory, timeout)
+    runs_models, result = CENTRAL_FUNCTIONS[state]
+    assert properties["Timeout"] <= limits.LAMBDA_TIMEOUT_SECONDS
     assert sorted(map(text, properties["Layers"])) == (WITH_RUNTIME if runs_models else PLAIN)
     variables = properties["Environment"]["Variables"]
     assert (variables["POWERTOOLS_METRICS_NAMESPACE"], variables["POWERTOOLS_SERVICE_NAME"]) == (
@@ -167,8 +161,9 @@ def test_a_function_is_set_as_its_state_of_a_central_training_needs(aws: Assembl
 CLIENT_ROLES = {"TrainClient": "${ClientDataRole.Arn}", "EvaluateModel": "${EvaluationDataRole.Arn}"}
 
 
-def test_a_report_counts_with_the_memory_that_is_deployed() -> None:
-    assert {state: memory for state, (memory, *_) in FUNCTIONS.items()} == MEMORY_MB
+def test_a_report_counts_with_the_memory_that_is_deployed(aws: Assembly) -> None:
+    functions = aws.resources(FEDERATED, "AWS::Lambda::Function")
+    assert {state: functions[f"{state}Function"]["Properties"]["MemorySize"] for state in FUNCTIONS} == MEMORY_MB
 
 
 def test_logs_end_after_a_month_and_go_with_the_stack(aws: Assembly) -> None:

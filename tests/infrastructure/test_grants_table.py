@@ -3,13 +3,13 @@
 import re
 
 from tests.infrastructure.reading import STACKS, Assembly, listed, statements
-from tools.grants import PAGE, table, with_table
+from tools.grants import PAGE, table
+from tools.pages import standing
 
 
 def test_the_page_has_the_table_of_the_templates() -> None:
     """The table is made from the snapshots, which equal the templates (test_snapshots.py)."""
-    page = PAGE.read_text(encoding="utf-8")
-    assert with_table(page) == page, "python -m tools.grants"
+    assert standing(PAGE, "grants") == table(), "python -m tools.grants"
 
 
 def test_every_statement_of_every_role_has_its_row(aws: Assembly) -> None:

@@ -16,6 +16,8 @@ EXTRAS = {
     "edgetrain.cdk": {"deploy"},
     "edgetrain.cli": {"plots", "see"},
     "edgetrain.sdk.detr_weights": {"tasks"},
+    "edgetrain.sdk.history_plot": {"plots"},
+    "edgetrain.sdk.simulation.clients": {"tasks"},
     "edgetrain.datasets": {"tasks"},
     "edgetrain.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},

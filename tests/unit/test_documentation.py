@@ -1,6 +1,7 @@
 """The documentation matches the project: commands can be parsed, links are valid, and help is complete."""
 
 import ast
+import configparser
 import json
 import os
 import re
@@ -15,6 +16,7 @@ import typer
 from edgetrain.cli.app import app
 from tests.unit.test_tree import ROOT, tracked_files
 from tools import commands as commands_page
+from tools.examples import example_files
 
 PAGES = [path for path in tracked_files() if path.suffix == ".md"]
 NOTEBOOKS = [path for path in tracked_files() if path.suffix == ".ipynb"]
@@ -233,3 +235,17 @@ def test_pages_that_the_code_names_exist() -> None:
         if not (ROOT / name).exists()
     ]
     assert missing == []
+
+
+def test_the_examples_are_the_tutorials_files() -> None:
+    files = example_files()
+    assert len(files) > 10
+    assert [path for path, text in files.items() if path.read_text() != text] == [], "run python -m tools.examples"
+
+
+def test_the_architecture_has_the_order_of_the_import_rules() -> None:
+    rules = configparser.ConfigParser()
+    rules.read(ROOT / ".importlinter")
+    layers = [line.split(" | ") for line in rules["importlinter:contract:layers"]["layers"].strip().splitlines()]
+    rows = (ROOT / "docs" / "architecture.md").read_text().partition("**`edgetrain/`** | |\n")[2].partition("| **")[0]
+    assert [re.findall(r"`(\w+)", row.split("|")[1]) for row in rows.splitlines()] == layers[1:]

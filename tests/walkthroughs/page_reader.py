@@ -1,21 +1,17 @@
 """Execute a tutorial's own code blocks, in order, in an empty folder."""
 
 import os
-import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests.integration.cli.conftest import Shell
 from tests.session_cloud import PROJECT
+from tools.examples import BLOCK, commands
 
 TUTORIALS = PROJECT / "docs" / "tutorials"
-BLOCK = re.compile(
-    r"(?:^Save as `(?P<file>[\w.]+)`:\n\n)?^```(?P<kind>python|console)\n(?P<text>.*?)^```$", re.M | re.S
-)
 #: Timeout in seconds, far above the duration of any command.
 PATIENCE_SECONDS = 600
 
@@ -72,7 +68,3 @@ class Reader:
         )
         assert done.returncode == 0, f"{command}: exit code {done.returncode}\n{done.stdout}\n{done.stderr}"
         return done.stdout + done.stderr
-
-
-def commands(text: str) -> Iterator[str]:
-    return (line[2:] for line in text.splitlines() if line.startswith("$ "))

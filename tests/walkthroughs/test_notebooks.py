@@ -87,7 +87,7 @@ def test_a_notebook_starts_its_own_cloud_and_ends_it(tmp_path: Path) -> None:
     notebook = read("federated")
     kept = {"parameters", "cloud", "end"}
     notebook.cells = [cell for cell in notebook.cells if cell.id in kept]
-    notebook.cells[-1].source = "print(deployed.outputs.state_machine_arn)\n" + notebook.cells[-1].source
+    notebook.cells[-1].source = "print(deployment.outputs()['StateMachineArn'])\n" + notebook.cells[-1].source
     done = run(notebook, tmp_path, {})
     assert "FederatedTraining" in "".join(output.get("text", "") for output in outputs(done))
     assert process.status(tmp_path / "build" / "federated") is None

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -120,3 +121,19 @@ def test_the_cdk_synthesises_a_customised_application(installation: Installation
     )
     deployed = {path.read_text() for path in (mine / "cdk.out").glob("asset.*/handler.py")}
     assert handler.read_text() in deployed
+
+
+def test_the_construct_trains_in_an_application_of_ones_own(installation: Installation) -> None:
+    shop = installation.folder / "shop"
+    shutil.copytree(PROJECT / "examples" / "own_application", shop, ignore=shutil.ignore_patterns(".*", "cdk.out"))
+    (shop / "stacks").mkdir()  # as many CDK projects have
+    cloud = ("--data-dir", str(shop / ".edgetrain"))
+    python = installation.folder / "venv" / "bin" / "python"
+    deploy = ("--app", f"{python} app.py", "-c", "edgetrain:target=host", "--port", "0", "--detach")
+    try:
+        installation.run("python", "-m", "localcloud", "up", *cloud, *deploy, folder=shop)
+        assert installation.run("python", "train.py", folder=shop).startswith("accuracy 0.9")
+        runs = json.loads(installation.run("edgetrain", "runs", "list", "--stack", "Shop", "--json", folder=shop))
+    finally:
+        installation.run("python", "-m", "localcloud", "down", *cloud, folder=shop)
+    assert [run["status"] for run in runs["runs"]] == ["SUCCEEDED"]

@@ -9,8 +9,9 @@ from edgetrain.cli import console
 from edgetrain.cli.cloud import federation
 from edgetrain.cli.following import watch_to_success
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
-from edgetrain.cli.own_tasks import check_changes
 from edgetrain.errors import Interrupted, UsageError
+from edgetrain.sdk.own_tasks import check_changes
+from edgetrain.support.options import flag
 
 if TYPE_CHECKING:
     from edgetrain.sdk.comparison_documents import ComparisonDocument
@@ -96,10 +97,10 @@ def compare(
 
     settings = Settings(large_batch, warm_up_epochs, instance, central_epochs)
     name = get_task(task).name  # `task` may be a file
-    run_input = {"rounds": rounds, "clients_per_round": clients_per_round, "strategy.name": strategy, "seed": seed}
+    run_input = {"rounds": rounds, "clients_per_round": clients_per_round, "strategy": strategy, "seed": seed}
     deployed = federation(cloud, data_dir)
     if run is None:
-        check_changes(deployed, task, run_input)
+        check_changes(deployed, task, run_input, console.note)
     run_id = run_federation(deployed, name, run_input) if run is None else checked(deployed, name, run, run_input)
     with console.counting("Training centrally") as counted:
         document = compare_run(
@@ -121,10 +122,11 @@ def run_federation(deployed: "Federation", task: str, run_input: dict[str, Any])
         Interrupted: Ctrl-C; the run continues.
         EdgetrainError: the run did not succeed; the class is the run's own typed error.
     """
-    from edgetrain.cli.typed_input import compose
+    from edgetrain.sdk.run_inputs import compose
+    from edgetrain.sdk.starting import complete_input
     from edgetrain.stores.starting import start_or_resume
 
-    started = start_or_resume(deployed, compose(None, {"task": task, **run_input}))
+    started = start_or_resume(deployed, complete_input(deployed, compose(task, run_input), None))
     try:
         watch_to_success(deployed, started, console.stderr())
     except KeyboardInterrupt as error:
@@ -141,10 +143,9 @@ def checked(deployed: "Federation", task: str, run_id: str, run_input: dict[str,
         RunNotFound: the run does not exist.
         UsageError: it trained another task, or there are options for a new run as well.
     """
-    from edgetrain.reporting.reproduce import OPTIONS
     from edgetrain.sdk.runs import state_of
 
-    conflicting = [OPTIONS[name] for name, value in run_input.items() if value is not None]
+    conflicting = [flag(name) for name, value in run_input.items() if value is not None]
     if conflicting:
         raise UsageError(f"--run uses a finished run: it cannot be combined with {' or '.join(conflicting)}")
     row = state_of(deployed, run_id).row

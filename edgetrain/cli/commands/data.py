@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Annotated, Final
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import federation
-from edgetrain.cli.data_options import DataOptions, with_data_options
+from edgetrain.cli.cloud import deployment
 from edgetrain.cli.groups import new_group
+from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
+from edgetrain.sdk.data_options import DataOptions
 
 if TYPE_CHECKING:
     from edgetrain.sdk.documents import ImportDocument
@@ -46,20 +47,12 @@ def import_(
     import, any AWS client can start a run. With --csv or --images and a new task name, generates the task from the data and writes
     it to NAME.py.
     """
-    from edgetrain.cli.proposals import task_for
-    from edgetrain.sdk.importing import import_task
-
-    with task_for(task, options) as chosen:
-        data = options.data(chosen, seed)
-        deployed = federation(cloud, data_dir)
-        with console.counting("Importing the clients' data") as stored:
-            document = import_task(deployed, chosen, data, seed=seed, model=model, progress=console.note, stored=stored)
-    for note in document.notes:
-        console.note(note)
+    deployed = deployment(cloud, data_dir)
+    document = deployed.import_data(task, data=options, seed=seed, model=model)
     if as_json:
         console.emit(document)
     else:
-        _show(document, task, is_text=bool(chosen.characters))
+        _show(document, task, is_text=bool(deployed._session.imported[document.task].characters))
 
 
 def _listed(counts: Mapping[str, int]) -> str:

@@ -76,10 +76,11 @@ def detect(
     """Detect objects in an image with the deployed API; print them, and draw them with --out."""
     from edgetrain.detection.pictures import read_picture
     from edgetrain.sdk.detecting import DetectionApi, http_send
+    from edgetrain.sdk.public.detection import file_of
 
     if out is not None:
         checked_ending(out)
-    body = _read(picture)
+    body = file_of(picture)
     read = read_picture(body)
     api = DetectionApi(api_url or _deployed(cloud, data_dir), _token(token, user, cloud, data_dir), http_send())
     found = api.detect(body, read, task=task, min_score=min_score, max_detections=max_detections)
@@ -105,13 +106,6 @@ def detect(
         console.result(f"No objects detected in {picture}.")
     if out is not None:
         console.note(f"Image with boxes: {out}")
-
-
-def _read(picture: Path) -> bytes:
-    try:
-        return picture.read_bytes()
-    except OSError as error:
-        raise UsageError(f"{picture} cannot be read: {error.strerror or error}") from error
 
 
 def checked_ending(out: Path) -> Path:

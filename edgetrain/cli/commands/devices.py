@@ -1,19 +1,13 @@
 """`edgetrain devices`: manage the fleet, with permissions in the AWS account."""
 
-from datetime import UTC, datetime
-from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, federation
+from edgetrain.cli.cloud import deployment
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
-
-if TYPE_CHECKING:
-    from edgetrain.stores.devices import DeviceStore
-    from edgetrain.stores.tickets import TicketStore
 
 group = new_group("Manage devices that run and train models: enrol, list and revoke them.")
 
@@ -29,28 +23,18 @@ def enrol(
     as_json: Json = False,
 ) -> None:
     """Print an enrolment code for one device. It can be used once and expires after an hour."""
-    from edgetrain.sdk import devices
-    from edgetrain.sdk.outputs import read_outputs
-    from edgetrain.sdk.publisher import connect_publisher
-
-    connected = connection(cloud, data_dir)
-    publisher, fleet = connect_publisher(connected)
-    api = read_outputs(connected).get("ApiUrl")
-    made = devices.enrol(fleet, publisher, name, api, datetime.now(UTC))
+    made = deployment(cloud, data_dir).devices.enrol(name)
     if as_json:
         console.emit(made)
         return
     console.note(f"Run this on the device before {made.expires_at}:")
-    console.result(f"edgetrain device enrol --api {api or 'URL'} --code {made.code}")
+    console.result(f"edgetrain device enrol --api {made.api or 'URL'} --code {made.code}")
 
 
 @group.command("list")
 def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """List the devices with their model versions and last reported health."""
-    from edgetrain.sdk import devices
-    from edgetrain.sdk.publisher import connect_publisher
-
-    listed = devices.list_devices(connect_publisher(connection(cloud, data_dir))[1])
+    listed = deployment(cloud, data_dir).devices.list()
     if as_json:
         console.emit(listed)
         return
@@ -82,10 +66,7 @@ def revoke(
     as_json: Json = False,
 ) -> None:
     """Revoke a device: the API rejects it within a minute. The device keeps its downloaded models."""
-    from edgetrain.sdk import devices
-    from edgetrain.sdk.publisher import connect_publisher
-
-    done = devices.revoke(connect_publisher(connection(cloud, data_dir))[1], device, datetime.now(UTC))
+    done = deployment(cloud, data_dir).devices.revoke(device)
     if as_json:
         console.emit(done)
         return
@@ -101,9 +82,7 @@ def clients(
     as_json: Json = False,
 ) -> None:
     """List the devices and browsers that take part in federations, with counts of their accepted and rejected updates."""
-    from edgetrain.sdk import participants
-
-    listed = participants.list_clients(*_registry(cloud, data_dir, task))
+    listed = deployment(cloud, data_dir).devices.clients(task)
     if as_json:
         console.emit(listed)
         return
@@ -140,22 +119,8 @@ def restore(
     as_json: Json = False,
 ) -> None:
     """Lift the suspension of a client whose updates were refused too often."""
-    from edgetrain.sdk import participants
-
-    done = participants.restore(*_registry(cloud, data_dir, task), client)
+    done = deployment(cloud, data_dir).devices.restore(client, task)
     if as_json:
         console.emit(done)
         return
     console.result(f"{client} is no longer suspended: it receives work for {', '.join(done.tasks)} again.")
-
-
-def _registry(
-    cloud: CloudName, data_dir: Path | None, task: str | None
-) -> tuple["TicketStore", "DeviceStore", list[str]]:
-    """Return the stores of participants and devices, and the selected tasks."""
-    from edgetrain.sdk.publisher import connect_publisher
-    from edgetrain.stores.trained_tasks import trained_tasks
-
-    deployed = federation(cloud, data_dir, task)
-    devices = connect_publisher(connection(cloud, data_dir))[1]
-    return deployed.tickets, devices, [task] if task else trained_tasks(deployed.models)

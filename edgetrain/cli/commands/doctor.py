@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import data_dir_of
 from edgetrain.cli.failures import FAILED
 from edgetrain.cli.options import DataDir, Json
+from edgetrain.sdk.clouds import data_dir_of
 
 if TYPE_CHECKING:
     from edgetrain.cli.doctor.findings import Finding

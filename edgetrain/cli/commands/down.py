@@ -1,8 +1,8 @@
 """`edgetrain down`: stop the embedded cloud."""
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import data_dir_of, no_cloud
 from edgetrain.cli.options import DataDir, Json
+from edgetrain.sdk.clouds import data_dir_of, no_cloud
 
 
 def down(*, data_dir: DataDir = None, as_json: Json = False) -> None:

@@ -3,9 +3,9 @@
 import shlex
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import data_dir_of, running_endpoint
 from edgetrain.cli.options import DataDir, Json
 from edgetrain.deployment.targets import TARGET_VARIABLE
+from edgetrain.sdk.clouds import data_dir_of, running_endpoint
 
 
 def env(*, data_dir: DataDir = None, as_json: Json = False) -> None:

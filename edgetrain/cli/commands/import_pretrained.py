@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, federation, poll_interval
+from edgetrain.cli.cloud import connection, federation
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import NotDeployed
+from edgetrain.sdk.clouds import poll_interval
 
 if TYPE_CHECKING:
     from edgetrain.sdk.federation import Federation

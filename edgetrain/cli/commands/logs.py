@@ -6,9 +6,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, poll_interval
+from edgetrain.cli.cloud import connection
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.errors import UsageError
+from edgetrain.sdk.clouds import poll_interval
 
 if TYPE_CHECKING:
     from edgetrain.sdk.documents import LogLine

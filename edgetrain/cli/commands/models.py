@@ -8,11 +8,11 @@ import typer
 
 from edgetrain.cli import console, scores
 from edgetrain.cli.application import give_up
-from edgetrain.cli.cloud import federation
+from edgetrain.cli.cloud import deployment
 from edgetrain.cli.commands import import_pretrained, promote, rollout
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument, VersionOption
-from edgetrain.errors import DataInvalid, TaskNotFound
+from edgetrain.errors import DataInvalid
 
 if TYPE_CHECKING:
     from edgetrain.sdk.model_documents import VerifiedFile
@@ -38,10 +38,9 @@ def list_(
     as_json: Json = False,
 ) -> None:
     """List published versions by task, newest first."""
-    from edgetrain.sdk.model_documents import ModelsDocument, ModelVersion
-    from edgetrain.sdk.models import list_models
+    from edgetrain.sdk.model_documents import ModelsDocument
 
-    versions = tuple(ModelVersion.of(manifest) for manifest in list_models(federation(cloud, data_dir, task), task))
+    versions = tuple(deployment(cloud, data_dir).models.list(task))
     if as_json:
         console.emit(ModelsDocument(models=versions))
         return
@@ -74,10 +73,7 @@ def show(
     as_json: Json = False,
 ) -> None:
     """Show a version: its metrics, its origin and its files."""
-    from edgetrain.sdk.model_documents import ModelVersion
-    from edgetrain.sdk.models import find_model
-
-    document = ModelVersion.of(find_model(federation(cloud, data_dir, task), task, version))
+    document = deployment(cloud, data_dir).models.show(task, version)
     if as_json:
         console.emit(document)
         return
@@ -111,23 +107,11 @@ def download(
     as_json: Json = False,
 ) -> None:
     """Download a version, and check every file against the manifest."""
-    from edgetrain.sdk.model_documents import DownloadDocument
-    from edgetrain.sdk.models import download_model, find_model
-    from edgetrain.tasks.registry import name_of
-
-    deployed = federation(cloud, data_dir, task)
-    manifest = find_model(deployed, name_of(task), version)
-    folder = download_model(deployed, manifest, out or Path("models", manifest.task, str(manifest.version)))
-    if format_ is not Format.FILES:
-        _add_file(task, folder, format_)
+    done = deployment(cloud, data_dir).models.download(task, out, version=version, format=format_.value)
     if as_json:
-        console.emit(
-            DownloadDocument(
-                task=manifest.task, version=manifest.version, folder=str(folder.absolute()), files=manifest.files
-            )
-        )
+        console.emit(done)
         return
-    console.result(f"{manifest.task} version {manifest.version} is in {folder}")
+    console.result(f"{done.task} version {done.version} is in {out or Path('models', done.task, str(done.version))}")
 
 
 @group.command()
@@ -140,15 +124,10 @@ def verify(
     as_json: Json = False,
 ) -> None:
     """Check the stored files of a version against its manifest. Exits with code 1 if a file differs."""
-    from edgetrain.sdk.model_documents import VerifyDocument
-    from edgetrain.sdk.models import find_model, verify_model
-
-    deployed = federation(cloud, data_dir, task)
-    manifest = find_model(deployed, task, version)
-    files = verify_model(deployed, manifest)
-    wrong = [file for file in files if not file.intact]
+    document = deployment(cloud, data_dir).models.verify(task, version)
+    files, wrong = document.files, [file for file in document.files if not file.intact]
     if as_json:
-        console.emit(VerifyDocument(task=manifest.task, version=manifest.version, intact=not wrong, files=files))
+        console.emit(document)
     else:
         rows = [(file.name, file.stored_size, file.stored_sha256, _verdict(file)) for file in files]
         console.table(("file", "bytes", "SHA-256", "verdict"), rows, right=("bytes",))
@@ -161,30 +140,6 @@ group.command("import-pretrained")(import_pretrained.import_pretrained)
 group.command()(promote.promote)
 group.command()(rollout.rollout)
 group.command()(rollout.rollback)
-
-
-def _add_file(task: str, folder: Path, wanted: Format) -> None:
-    """Write model.keras or model.onnx to a downloaded version, unless a training job has published the file."""
-    path = folder / f"model.{wanted.value}"
-    if wanted is Format.KERAS and path.is_file():
-        return
-    from edgetrain import keys
-    from edgetrain.contracts import TaskSpec
-    from edgetrain.federated.weights import decode
-    from edgetrain.tasks.registry import get_task
-
-    try:
-        known = get_task(task)
-    except TaskNotFound as error:
-        raise TaskNotFound(f"{error}; for a task of your own, give its file") from error
-    from edgetrain.tasks.silence import quiet
-
-    with quiet():
-        from edgetrain.tasks.keras_files import save_keras, save_onnx
-
-    spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
-    save = save_keras if wanted is Format.KERAS else save_onnx
-    save(known, spec, decode((folder / keys.WEIGHTS_FILE).read_bytes()), path)
 
 
 def _verdict(file: "VerifiedFile") -> str:

@@ -1,63 +1,29 @@
 """`edgetrain plan`: estimate the time, data transfer and cost of a federated run."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import federation
+from edgetrain.cli.cloud import deployment
+from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_run_options
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
-from edgetrain.cli.run_options import (
-    BatchSize,
-    ClientsPerRound,
-    Epochs,
-    Epsilon,
-    InputFile,
-    MaxConcurrency,
-    NoiseMultiplier,
-    Rounds,
-    TaskName,
-    UpdateNorm,
-    private_fields,
-)
 from edgetrain.cli.scores import words_of
-from edgetrain.cli.typed_input import compose
 
 if TYPE_CHECKING:
     from edgetrain.sdk.run_documents import PlanDocument
 
 
+@with_run_options()
 def plan(
     *,
     task: TaskName = None,
-    rounds: Rounds = None,
-    clients_per_round: ClientsPerRound = None,
-    epochs: Epochs = None,
-    batch_size: BatchSize = None,
-    max_concurrency: MaxConcurrency = None,
-    epsilon: Epsilon = None,
-    noise_multiplier: NoiseMultiplier = None,
-    update_norm: UpdateNorm = None,
+    run_options: dict[str, Any],
     input_file: InputFile = None,
     cloud: Cloud = CloudName.LOCAL,
     data_dir: DataDir = None,
     as_json: Json = False,
 ) -> None:
     """Estimate the time, the data transfer and the AWS cost of a run without starting it."""
-    from edgetrain.sdk import planning
-    from edgetrain.tasks.registry import name_of
-
-    run_input = compose(
-        input_file,
-        {
-            "task": None if task is None else name_of(task),
-            "rounds": rounds,
-            "clients_per_round": clients_per_round,
-            "client.epochs": epochs,
-            "client.batch_size": batch_size,
-            "max_concurrency": max_concurrency,
-            **private_fields(epsilon, noise_multiplier, update_norm),
-        },
-    )
-    found = planning.plan(federation(cloud, data_dir, task or run_input["task"]), run_input)
+    found = deployment(cloud, data_dir).plan(task, read_input(input_file), **run_options)
     if as_json:
         console.emit(found)
     else:

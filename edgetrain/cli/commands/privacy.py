@@ -1,15 +1,14 @@
 """`edgetrain privacy`: the privacy loss of private runs, planned and spent."""
 
-from math import inf
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import federation
+from edgetrain.cli.cloud import deployment
 from edgetrain.cli.groups import new_group
+from edgetrain.cli.option_tables import with_run_options
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument
-from edgetrain.cli.run_options import ClientsPerRound, Epsilon, NoiseMultiplier, Rounds
 from edgetrain.cli.scores import words_of
 from edgetrain.errors import UsageError
 
@@ -25,30 +24,21 @@ Delta = Annotated[
 
 
 @group.command("plan")
+@with_run_options("rounds", "clients_per_round", "epsilon", "noise_multiplier")
 def plan(
     clients: Annotated[int, typer.Option(min=1, help="Number of clients in the data.", show_default=False)],
     *,
-    rounds: Rounds = None,
-    clients_per_round: ClientsPerRound = None,
-    epsilon: Epsilon = None,
-    noise_multiplier: NoiseMultiplier = None,
+    run_options: dict[str, Any],
     delta: Delta = None,
     as_json: Json = False,
 ) -> None:
     """Calculate the noise for an epsilon, or the epsilon for a noise multiplier. Needs no cloud."""
-    from edgetrain.cli.typed_input import compose
     from edgetrain.federated.input_checks import parse_input
     from edgetrain.sdk.privacy import plan_privacy
+    from edgetrain.sdk.run_inputs import compose
 
-    run_input = {
-        "task": "planned",
-        "rounds": rounds,
-        "clients_per_round": clients_per_round,
-        "privacy.epsilon": epsilon,
-        "privacy.noise_multiplier": noise_multiplier,
-        "privacy.delta": delta,
-    }
-    found = plan_privacy(parse_input(compose(None, run_input)).fitted_to(clients), clients)
+    wanted = compose("planned", run_options, None if delta is None else {"privacy": {"delta": delta}})
+    found = plan_privacy(parse_input(wanted.input).fitted_to(clients), clients)
     if as_json:
         console.emit(found)
         return
@@ -61,9 +51,7 @@ def show(
     task: TaskArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False
 ) -> None:
     """Show the privacy loss of a task's data in all private runs, and its budget."""
-    from edgetrain.sdk.privacy import read_privacy
-
-    _show(read_privacy(federation(cloud, data_dir, task), task), as_json=as_json)
+    _show(deployment(cloud, data_dir).privacy.show(task), as_json=as_json)
 
 
 @group.command("budget")
@@ -81,15 +69,12 @@ def budget(
     as_json: Json = False,
 ) -> None:
     """Set a privacy budget for a task's data. From then on, only private runs can use the data, until the budget is spent."""
-    from edgetrain.sdk.privacy import set_budget
-
     if lift is (epsilon is not None):
         raise UsageError("expected --epsilon with a number, or --lift")
-    if epsilon is not None and not 0 < epsilon < inf:
-        raise UsageError(f"--epsilon is {epsilon:g}: expected a number above 0")
-    if delta is not None and not 0 < delta < 1:
-        raise UsageError(f"--delta is {delta:g}: expected a number above 0 and below 1")
-    _show(set_budget(federation(cloud, data_dir, task), task, epsilon, delta), as_json=as_json)
+    from edgetrain.sdk.public.privacy import check_budget
+
+    check_budget(epsilon, delta, prefix="--")
+    _show(deployment(cloud, data_dir).privacy.set_budget(task, epsilon, delta), as_json=as_json)
 
 
 def _show(found: "PrivacyDocument", *, as_json: bool) -> None:

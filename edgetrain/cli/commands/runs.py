@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import federation
-from edgetrain.cli.following import cells_of, columns_of, follow_to_the_end, spent_privacy
+from edgetrain.cli.cloud import deployment, federation
+from edgetrain.cli.following import cells_of, columns_of, follow_started, follow_to_the_end, spent_privacy
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, RunArgument
 
@@ -20,9 +20,8 @@ group = new_group("List, show, follow, stop and resume runs.")
 def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """List all runs, newest first."""
     from edgetrain.sdk.run_documents import RunsDocument
-    from edgetrain.sdk.runs import list_runs
 
-    runs = tuple(list_runs(federation(cloud, data_dir)))
+    runs = tuple(deployment(cloud, data_dir).runs())
     if as_json:
         console.emit(RunsDocument(runs=runs))
         return
@@ -39,9 +38,7 @@ def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: 
 @group.command()
 def show(run: RunArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Show a run: its input, rounds, refused updates and model."""
-    from edgetrain.sdk.runs import read_run
-
-    document = read_run(federation(cloud, data_dir), run)
+    document = deployment(cloud, data_dir).run(run).read()
     if as_json:
         console.emit(document)
     else:
@@ -53,23 +50,16 @@ def follow(
     run: RunArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False
 ) -> None:
     """Follow a run until it ends. Ctrl-C stops following; the run continues."""
-    from edgetrain.sdk.runs import state_of
-    from edgetrain.stores.starting import StartedRun
-
-    deployed = federation(cloud, data_dir)
-    row = state_of(deployed, run).row
-    follow_to_the_end(deployed, StartedRun(row.run_id, row.execution_arn), as_json=as_json)
+    follow_started(deployment(cloud, data_dir).run(run), as_json=as_json)
 
 
 @group.command()
 def stop(run: RunArgument, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: Json = False) -> None:
     """Stop a run. It keeps its finished rounds and can be resumed."""
-    from edgetrain.sdk.runs import read_run, stop_run
-
-    deployed = federation(cloud, data_dir)
-    stop_run(deployed, run)
+    found = deployment(cloud, data_dir).run(run)
+    found.stop()
     if as_json:
-        console.emit(read_run(deployed, run))
+        console.emit(found.read())
         return
     console.result(f"run {run} is stopped")
     console.note(f"Resume it with `edgetrain runs resume {run}`.")

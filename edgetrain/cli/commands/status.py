@@ -3,8 +3,9 @@
 from typing import TYPE_CHECKING
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import connection, data_dir_of, endpoint_of_environment, no_cloud
+from edgetrain.cli.cloud import connection
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
+from edgetrain.sdk.clouds import data_dir_of, endpoint_of_environment, no_cloud
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from edgetrain.cli import console, scores
-from edgetrain.cli.cloud import check_task, connection, federation, poll_interval
-from edgetrain.cli.data_options import DataOptions, flag, with_data_options
+from edgetrain.cli.cloud import deployment
 from edgetrain.cli.numbers import share
+from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskOption
-from edgetrain.cli.own_tasks import prepare_job
 from edgetrain.deployment.places import make_importable, project_dir
 from edgetrain.errors import Interrupted, UsageError
+from edgetrain.sdk.data_options import DataOptions
+from edgetrain.support.options import flag
 
 if TYPE_CHECKING:
     from edgetrain.sdk.documents import TrainingDocument
@@ -155,34 +156,23 @@ def start_and_follow(
 ) -> None:
     """Start a central training with this input (None: the default) and follow it."""
     from edgetrain.sdk.documents import StartedTrainingDocument
-    from edgetrain.sdk.trainings import connect_trainings, ended, epoch_of, follow, read_training, start_training
 
-    check_task(training_input["task"], cloud, data_dir)
-    connected = connection(cloud, data_dir)
-    trainings = connect_trainings(connected)
-    name = prepare_job(lambda: federation(cloud, data_dir), training_input["task"])
-    started = start_training(trainings, {**training_input, "task": name})
-    console.note(f"training {started.training_id}")
+    training = deployment(cloud, data_dir).train(**training_input)
+    console.note(f"training {training.training_id}")
     if detach:
         if as_json:
-            console.emit(StartedTrainingDocument(training_id=started.training_id, execution_arn=started.execution_arn))
+            console.emit(
+                StartedTrainingDocument(training_id=training.training_id, execution_arn=training.execution_arn)
+            )
         else:
-            console.result(started.training_id)
+            console.result(training.training_id)
         return
     try:
-        with console.counting("epochs") as done:
-            epochs = 0
-            for line in follow(trainings, started, poll_interval(connected.is_local)):
-                console.note(line)
-                epochs = (
-                    epochs or read_training(trainings, started.training_id).input.epochs
-                )  # with the task's defaults
-                done(epoch_of(line) or 0, epochs)
+        document = training.wait()
     except KeyboardInterrupt as error:
         raise Interrupted(
-            f"training {started.training_id} continues: `edgetrain trainings show {started.training_id}` shows its result"
+            f"training {training.training_id} continues: `edgetrain trainings show {training.training_id}` shows its result"
         ) from error
-    document = ended(trainings, started)
     if as_json:
         console.emit(document)
         return
@@ -197,16 +187,16 @@ def _tell(document: "TrainingDocument") -> None:
 
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
-    from edgetrain.cli.proposals import task_for
     from edgetrain.datasets.sources import ClientSource
     from edgetrain.sdk.documents import TrainDocument
+    from edgetrain.sdk.proposals import task_for
 
     make_importable()
     from training_jobs.local import train_locally
 
-    with task_for(task, options) as chosen:
+    with task_for(task, options, console) as chosen:
         name = chosen.name  # `task` may be a file
-        data = options.data(chosen, settings["seed"] or 0) if options.given() else None
+        data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
         source = data if isinstance(data, ClientSource) else None
         if data is not source:
             console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
-from edgetrain.cli.cloud import data_dir_of, deploy_application, load_ahead, start_cloud, stop_cloud
+from edgetrain.cli.cloud import deploy_application, load_ahead, start_cloud, stop_cloud
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.options import DataDir, Json
+from edgetrain.sdk.clouds import data_dir_of
 
 if TYPE_CHECKING:
     from edgetrain.cli.steps import Say
@@ -90,14 +91,9 @@ def furnish(cloud: "Connection", say: "Say" = console.note) -> str:
     """
     from edgetrain.cli.commands.web import publish_site
     from edgetrain.sdk.federation import connect
-    from edgetrain.sdk.models import list_models
-    from edgetrain.sdk.pretrained import import_pretrained
-    from edgetrain.tasks.objects import TASK
+    from edgetrain.sdk.pretrained import register_first_detector
 
-    federation = connect(cloud)
-    if next(list_models(federation, TASK), None) is None:
-        detector = import_pretrained(federation)
-        say(f"registered {detector.task} version {detector.version} from {detector.source}")
+    register_first_detector(connect(cloud), say)
     return publish_site(cloud, say).url
 
 

@@ -3,10 +3,8 @@
 import os
 import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from functools import partial
-from multiprocessing import get_context
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -45,7 +43,9 @@ class SharedStores:
 def training(folder: Path, stores: RoundStores, processes: int | None = None) -> Iterator[Train]:
     """Start the processes, yield the function that trains a cohort in them, and end them afterwards. `stores` are those below `folder`."""
     ledger, runs = cast("MemoryLedger", stores.ledger), cast("FolderStore", stores.runs)
-    with ProcessPoolExecutor(processes or os.cpu_count() or 1, get_context("spawn")) as pool:
+    from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
+
+    with ProcessPoolExecutor(processes or os.cpu_count() or 1) as pool:
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
             for receipts, refusals in pool.map(partial(_train, folder, cohort.run_id, cohort.round), batches):

@@ -2,131 +2,155 @@
 
 import secrets
 import tempfile
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
-
-import numpy as np
-import numpy.typing as npt
+from typing import Any, Unpack, cast
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound
-from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import UsageError
-from edgetrain.federated.input_checks import parse_input
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
+from edgetrain.federated.run_options import OtherRunOptions
 from edgetrain.federated.weights import decode
 from edgetrain.reporting.page import report
 from edgetrain.reporting.reading import read_facts
 from edgetrain.rounds.run_loop import execute_run
-from edgetrain.rounds.shared import RoundStores
-from edgetrain.sdk.data import Split
+from edgetrain.rounds.shared import RoundStores, read_spec
+from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.federation import Federation
-from edgetrain.sdk.importing import fitted_task, import_task
+from edgetrain.sdk.importing import build_for, import_task
 from edgetrain.sdk.outputs import Outputs
-from edgetrain.sdk.own_data import own_data
-from edgetrain.sdk.run_documents import RoundDocument, RunDocument
+from edgetrain.sdk.public.results import Result
+from edgetrain.sdk.public.types import DataLike, TaskLike, TestLike
+from edgetrain.sdk.reporter import Notes, Reporter, reporter_of
+from edgetrain.sdk.run_documents import RoundDocument
+from edgetrain.sdk.run_inputs import compose
 from edgetrain.sdk.runs import read_run, round_document
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, training
-from edgetrain.sdk.strategies import find_own_strategy, upload_strategy
+from edgetrain.sdk.simulation.tidying import TidyFolder
+from edgetrain.sdk.starting import complete_input
 from edgetrain.stores.memory_ledger import MemoryLedger
 from edgetrain.stores.run_history import FinishedRound, RunHistory, read_run_record
 from edgetrain.support.p256 import new_key
-from edgetrain.tasks.base import Task
-from edgetrain.tasks.compiler.building import load_or_build
-from edgetrain.tasks.registry import get_task
+from edgetrain.support.random_state import random_state_kept
 from edgetrain.tasks.silence import quiet
+from edgetrain.text.paths import from_home
 
-if TYPE_CHECKING:
-    from edgetrain.stores.folder import FolderStore
-
-Array = npt.NDArray[np.float32]
 #: Placeholders for the names that a deployment has.
 OUTPUTS = Outputs("data", "runs", "models", "ledger", "simulation")
 
 
-@dataclass(frozen=True)
-class Simulation:
-    """A simulated run: its document, the published model's weights, and its HTML report."""
-
-    run: RunDocument
-    weights: Mapping[str, Array]
-    report: str
-
-    @property
-    def history(self) -> dict[str, npt.NDArray[np.float64]]:
-        """Return each metric, the clients' training loss and the seconds, by round."""
-        rounds = self.run.rounds
-        metrics = {name: np.array([round_.metrics[name] for round_ in rounds]) for name in rounds[-1].metrics}
-        losses = [np.nan if round_.train_loss is None else round_.train_loss for round_ in rounds]
-        return {**metrics, "train_loss": np.array(losses), "seconds": np.array([round_.seconds for round_ in rounds])}
-
-
 def simulate(
-    task: Task | str,
+    task: TaskLike,
     *,
-    model: str | None = None,
-    clients: int = 20,
+    data: DataLike | None = None,
+    test: TestLike | None = None,
+    clients: int | None = None,
     alpha: float | None = None,
-    data: Split | ClientSource | None = None,
+    labels: Sequence[str] | None = None,
+    label_column: str | Sequence[str] | None = None,
+    client_column: str | None = None,
+    model: str | None = None,
     seed: int = 0,
-    folder: Path | None = None,
+    strategy: Any = None,
+    folder: str | Path | None = None,
     processes: int | None = None,
     on_round: Callable[[RoundDocument], None] | None = None,
+    progress: bool | Reporter = True,
     say: Callable[[str], None] | None = None,
-    strategy: str | Mapping[str, Any] | None = None,
-    **run_input: Any,
-) -> Simulation:
-    """Execute a federated run on this machine with the steps that are deployed. The same input gives the same model.
+    **options: Unpack[OtherRunOptions],
+) -> Result:
+    """Run a federation on this machine, without a cloud. It gives the same model as a deployed run with the same data and options.
 
-    `model` is one of the task's models; the default is the first. The task's own data are split among `clients` (`alpha`: 0.3), unless
-    `data` has the clients' data. `strategy` is a name, a file with your own strategy, or the whole field `strategy` of a run's input
-    (default: the task's, usually `fedavg`). `run_input` are the other fields of a run's input (docs/reference/run-input.md).
-    If `folder` is set, all records and updates are kept in it.
+    Args:
+        task: A Keras model or a function that builds one, a task's name or file, or a `Task`.
+        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided; a folder;
+            or `DataOptions`. Default: the task's own data.
+        test: The test set, `(x, y)` or a DataFrame. Default: a tenth of each client's examples.
+        clients: The number of clients among which data without owners are divided. Default: 20.
+        alpha: Dirichlet's alpha for that division. Default: 0.3.
+        labels: The names of a Keras model's classes, in the order of its outputs. Default: the sorted names in the data, or numbers.
+        label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
+        client_column: A DataFrame's column with the client of each row.
+        model: One of the task's models. Default: the first.
+        seed: The seed of the division, the test set, the clients' selection and the order of their examples.
+        strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
+        folder: A new or empty folder for all records, updates and models, `history.csv` and `report.html`. Default: nothing is kept.
+        processes: The number of processes that train clients. Default: one for each processor.
+        on_round: Called with each finished round.
+        progress: Whether notes and a progress bar are shown on standard error.
+        say: Receives the notes instead.
+        **options: The run's other options, such as `rounds`, `clients_per_round` and `epochs`.
 
     Raises:
-        UsageError: the input asks for devices, or `folder` is not empty.
-        EdgetrainError: see the errors of an import and of a run.
+        UsageError: An argument is invalid; the message shows a right one.
+        EdgetrainError: The task cannot be built, or the run fails.
+
+    Examples:
+        >>> parts = edgetrain.partition(x, y, clients=10, alpha=1.0)
+        >>> result = edgetrain.simulate(keras_model, data=parts, test=(test_x, test_y), rounds=5)
+        >>> bool(result.history["accuracy"][-1] > 0.85)
+        True
+        >>> result.keras_model().predict(test_x, verbose=0).shape
+        (297, 10)
     """
-    chosen = get_task(task) if isinstance(task, str) else task
-    described = {"name": strategy} if isinstance(strategy, str) else dict(strategy or {})
-    own = find_own_strategy(described.get("name"))
-    full_input = {"seed": seed, **run_input, "task": chosen.name, "strategy": {} if own else described}
-    if parse_input(full_input).devices:
+    reporter = reporter_of(progress) if say is None else Notes(say)
+    run_options = {**options, "seed": seed, "strategy": strategy}
+    if compose("checked", run_options, metric="loss").devices:  # all options are checked before the task is built
         raise UsageError("devices cannot take part in a simulation: expected clients_per_round")
-    if folder is not None and folder.is_dir() and any(folder.iterdir()):
-        raise UsageError(f"{folder} is not empty: choose a new or empty folder")
-    run_id = f"{chosen.name}-{secrets.token_hex(4)}"
-    load_or_build(fitted_task(chosen, data, model), model, progress=say)
+    kept = None if folder is None else _empty_folder(from_home(folder))
+    if processes is not None and (not isinstance(processes, int) or processes < 1):
+        raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
+    tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
+    given = Given(task=task, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
     with ExitStack() as stack:
-        place = folder or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
-        ledger = MemoryLedger()
-        stores = replace(folder_stores(place, ledger), keeper=Keeper(new_key(), MemoryAnswers()))
+        building = stack.enter_context(ExitStack())
+        building.enter_context(random_state_kept())
+        chosen, source = stack.enter_context(task_and_data(given, reporter))
+        wanted = compose(chosen.name, run_options, metric=chosen.metrics[0])
+        run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"
+        built = build_for(chosen, source, model, reporter.note)  # before anything is written
+        place = kept or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
+        stores = replace(folder_stores(place, MemoryLedger()), keeper=Keeper(new_key(), MemoryAnswers()))
+        tidy = None if kept else TidyFolder(place / "runs")
+        stores = stores if tidy is None else replace(stores, runs=tidy)
         federation = federation_of(stores)
-        split = data or own_data(chosen, clients, alpha, seed)
-        if own is not None:
-            full_input["strategy"] = described
-            upload_strategy(federation.models, own, full_input)
-        imported = import_task(federation, chosen, split, seed=seed, model=model, progress=lambda _: None)
+        imported = import_task(federation, chosen, source, seed=seed, model=model, progress=lambda _: None, built=built)
+        for note in imported.notes:
+            reporter.note(note)
+        run_input = complete_input(federation, wanted, lambda: chosen)
+        building.close()
         with quiet():  # LiteRT prints a greeting
             PROGRAMS.get(stores, chosen.name, imported.program_id)
-        history = RunHistory(stores.runs, stores.ledger, stores.tickets)
-
-        def evaluated(played: EvaluatedRound) -> None:
-            number = played.closed.round
-            if folder is None:  # otherwise they would fill the disk
-                cast("FolderStore", stores.runs).forget(keys.update(run_id, number, "x").rpartition("/")[0])
-            if on_round is not None:
-                finished_round = FinishedRound(played.closed, played.metrics, played.spread, played.evaluated_at)
-                record = read_run_record(stores.runs, run_id)
-                on_round(round_document(record, history.cohort(run_id, number), finished_round))
-
         train = stack.enter_context(training(place, stores, processes))
-        published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, full_input, train, evaluated)
-        weights = stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE))
-        return Simulation(read_run(federation, run_id), decode(weights), report(read_facts(stores, run_id)))
+        count = stack.enter_context(reporter.counting("rounds"))
+
+        def evaluated(round_: EvaluatedRound) -> None:
+            record, number = read_run_record(stores.runs, run_id), round_.closed.round
+            count(number, record.input.rounds)
+            if on_round is not None:
+                finished = FinishedRound(round_.closed, round_.metrics, round_.spread, round_.evaluated_at)
+                cohort = RunHistory(stores.runs, stores.ledger, stores.tickets).cohort(run_id, number)
+                on_round(round_document(record, cohort, finished))
+            if tidy is not None:
+                tidy.after_round(run_id, number)
+
+        published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, run_input, train, evaluated)
+        weights = decode(stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE)))
+        spec, page = read_spec(stores, chosen.name, imported.program_id), report(read_facts(stores, run_id))
+        result = Result(read_run(federation, run_id), weights, spec, lambda: chosen, lambda: page)
+    if kept is not None:
+        (kept / "report.html").write_text(page, encoding="utf-8")
+        result.save_history(kept / "history.csv")
+    return result
+
+
+def _empty_folder(folder: Path) -> Path:
+    if folder.is_file() or (folder.is_dir() and any(folder.iterdir())):
+        raise UsageError(f"{folder} is not empty: choose a new or empty folder")
+    return folder
 
 
 class _NoExecutions:

@@ -16,7 +16,7 @@ from edgetrain.sdk.connection import Connection
 from tests.integration.cli.conftest import PATIENCE_SECONDS, PROJECT, wait_for
 
 REFERENCE = PROJECT / "docs" / "reference"
-EXAMPLE = PROJECT / "docs" / "examples" / "recompute_round.py"
+EXAMPLE = PROJECT / "examples" / "recompute_round.py"
 
 
 def valid(document, name):

@@ -12,10 +12,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from edgetrain.cli.data_options import DataOptions
 from edgetrain.datasets import public
 from edgetrain.datasets.download import downloaded
 from edgetrain.errors import DatasetUnavailable
+from edgetrain.sdk.data_options import DataOptions
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.box_sets import write_files
 from tests.unit.fakes.public import small_dataset

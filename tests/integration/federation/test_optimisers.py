@@ -190,9 +190,9 @@ def test_a_bit_that_was_turned_is_named(player: Player, undisturbed: RunDocument
 
 
 def recomputed(player: Player, run: RunDocument) -> int:
-    """Return the number of rounds that docs/examples/recompute_round.py reproduces exactly."""
+    """Return the number of rounds that examples/recompute_round.py reproduces exactly."""
     done = subprocess.run(
-        [sys.executable, str(PROJECT / "docs" / "examples" / "recompute_round.py")],
+        [sys.executable, str(PROJECT / "examples" / "recompute_round.py")],
         input=json.dumps(run.model_dump(mode="json")),
         env={**os.environ, **player.cloud.connection.environment()},
         capture_output=True,

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from tests.account.page import Outcome, Recorder, write
-from tests.doc_tables import BEGIN, END
 from tests.session_cloud import PROJECT
+from tools.pages import markers
 
 WHOLE = "tests/integration/federation/test_runs.py::test_whole"
 
@@ -14,7 +14,8 @@ WHOLE = "tests/integration/federation/test_runs.py::test_whole"
 @pytest.fixture
 def page(tmp_path):
     file = tmp_path / "aws-tests.md"
-    file.write_text(f"# Before\n\n{BEGIN}\n{END}\n\nAfter.\n")
+    begin, end = markers()
+    file.write_text(f"# Before\n\n{begin}\n{end}\n\nAfter.\n")
     return file
 
 

@@ -13,7 +13,7 @@ from tests.unit.fakes.federation import play
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
-    monkeypatch.setattr("edgetrain.cli.cloud.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.sdk.clouds.LOCAL_PAUSE", 0.0)
 
 
 def way(name: str, score: float, **more: object) -> WayDocument:

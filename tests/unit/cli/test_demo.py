@@ -51,7 +51,7 @@ def playing(process, deployment, monkeypatch):
         finally:
             process.events.append("central gone")
 
-    monkeypatch.setattr("edgetrain.cli.cloud.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.sdk.clouds.LOCAL_PAUSE", 0.0)
     monkeypatch.setattr(central_baseline, "central_training", training)
     monkeypatch.setattr(central_baseline.CentralTraining, "result", lambda _self: CENTRAL)
     monkeypatch.setattr(building, "load_or_build", lambda task, model=None, **_: built(task, model))

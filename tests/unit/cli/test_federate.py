@@ -12,7 +12,7 @@ from tests.unit.fakes.federation import PlayedRun, play
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
-    monkeypatch.setattr("edgetrain.cli.cloud.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.sdk.clouds.LOCAL_PAUSE", 0.0)
 
 
 @pytest.fixture
@@ -292,7 +292,7 @@ def test_defaults_in_the_help_are_the_contracts():
         "rounds": fields["rounds"],
         "clients_per_round": fields["clients_per_round"],
         "seed": fields["seed"],
-        "round_timeout": fields["round_timeout_seconds"],
+        "round_timeout_seconds": fields["round_timeout_seconds"],
         "max_concurrency": fields["max_concurrency"],
         "strategy": StrategySettings.model_fields["name"],
         "weighting": StrategySettings.model_fields["weighting"],

@@ -51,12 +51,13 @@ def test_help_is_shown_as_it_is_written(edgetrain_, name, monkeypatch):
     assert [part for part in paragraphs if re.sub(r"[\s`]", "", part) not in shown] == []
 
 
-def test_every_command_is_in_a_file_of_its_name():
+def test_every_command_is_in_a_file_of_its_name_or_a_demonstration():
     for commands in CONTENTS.values():
         for name, command in commands.items():
             module = getattr(command, "__module__", None)
             if callable(command) and hasattr(command, "__name__"):
-                assert module == f"edgetrain.cli.commands.{name.replace('-', '_')}"
+                file = f"edgetrain.cli.commands.{name.replace('-', '_')}"
+                assert module.startswith("edgetrain.cli.demos.") if name.startswith("demo") else module == file
 
 
 def test_the_version(edgetrain_):

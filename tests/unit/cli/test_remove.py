@@ -12,7 +12,7 @@ def deleted(monkeypatch):
     """Return the prefixes whose stacks were deleted. One stack exists."""
     found = []
     account = SimpleNamespace(get_caller_identity=lambda: {"Account": "123456789012"})
-    cloud = SimpleNamespace(client=lambda service: {"sts": account}[service])
+    cloud = SimpleNamespace(client=lambda service: {"sts": account}[service], stack=None)
     monkeypatch.setattr("edgetrain.cli.commands.remove.connection", lambda *_: cloud)
     monkeypatch.setattr(removal, "deployed_stacks", lambda *_: ["EdgetrainStorage"])
     monkeypatch.setattr(removal, "kept", lambda *_: [removal.Resource("AWS::S3::Bucket", "pictures")])

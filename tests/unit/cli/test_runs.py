@@ -8,7 +8,7 @@ from tests.unit.fakes.federation import PlayedRun, play
 
 @pytest.fixture(autouse=True)
 def _no_pauses(monkeypatch):
-    monkeypatch.setattr("edgetrain.cli.cloud.LOCAL_PAUSE", 0.0)
+    monkeypatch.setattr("edgetrain.sdk.clouds.LOCAL_PAUSE", 0.0)
 
 
 @pytest.fixture

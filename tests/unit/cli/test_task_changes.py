@@ -5,10 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from edgetrain.cli.own_tasks import prepare_job
+from edgetrain.cli import console
 from edgetrain.contracts import ProgramPointer
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.own_tasks import prepare_job
 from edgetrain.sdk.programs import current_program, use_program
 from edgetrain.stores.current_task import find_job_archive, read_index, read_program
 from edgetrain.support.archives import unpack
@@ -166,9 +167,9 @@ def test_a_training_job_gets_the_file_as_it_is_now_or_by_name_as_it_was(
 ) -> None:
     imported = file.read_text()
     edit(file, "Dense(16", "Dense(64")
-    assert prepare_job(lambda: federation, "flowers") == "flowers"
+    assert prepare_job(lambda: federation, "flowers", console.note) == "flowers"
     assert uploaded_file(federation, tmp_path / "before") == imported
-    assert prepare_job(lambda: federation, str(file)) == "flowers"
+    assert prepare_job(lambda: federation, str(file), console.note) == "flowers"
     assert uploaded_file(federation, tmp_path / "after") == file.read_text()
 
 
@@ -179,8 +180,8 @@ def test_a_file_that_an_earlier_version_imported_is_uploaded_for_its_first_train
     with pytest.raises(
         UsageError, match="needs the file of task flowers, which was not uploaded: train with --task FILE"
     ):
-        prepare_job(lambda: federation, "flowers")
-    prepare_job(lambda: federation, str(file))
+        prepare_job(lambda: federation, "flowers", console.note)
+    prepare_job(lambda: federation, str(file), console.note)
     assert uploaded_file(federation, tmp_path / "job") == file.read_text()
 
 

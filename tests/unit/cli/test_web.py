@@ -86,7 +86,7 @@ def test_taking_it_off(edgetrain_, publisher):
 def test_the_first_detector_is_registered_if_there_is_none(monkeypatch, is_there):
     result, imported = [], []
     monkeypatch.setattr(edgetrain.sdk.federation, "connect", lambda _cloud: memory_federation())
-    monkeypatch.setattr("edgetrain.sdk.models.list_models", lambda _federation, task: iter([task] if is_there else []))
+    monkeypatch.setattr(pretrained, "list_models", lambda _federation, task: iter([task] if is_there else []))
 
     def bring(federation):
         imported.append(federation)

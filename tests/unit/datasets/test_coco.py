@@ -7,13 +7,13 @@ from functools import partial
 import pytest
 
 from edgetrain import limits
-from edgetrain.cli.data_options import DataOptions
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.coco import CocoFolder
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.sources import MOST_EXAMPLES
 from edgetrain.detection.pictures import read_picture
 from edgetrain.errors import DataFileInvalid
+from edgetrain.sdk.data_options import DataOptions
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.detection import Detection
 from edgetrain.tasks.registry import get_task

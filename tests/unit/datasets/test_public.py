@@ -4,9 +4,9 @@ import os
 
 import pytest
 
-from edgetrain.cli.data_options import DataOptions
 from edgetrain.datasets import public
 from edgetrain.errors import DatasetUnavailable, UsageError
+from edgetrain.sdk.data_options import DataOptions
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.box_sets import coco, voc, write_files
 from tests.unit.fakes.public import small_dataset

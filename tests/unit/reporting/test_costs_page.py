@@ -4,12 +4,11 @@ import pytest
 
 from edgetrain.contracts import RunInput
 from edgetrain.reporting.costs import lines_of
-from tools import costs
+from tools import costs, pages
 
 
 def test_the_page_has_the_current_table() -> None:
-    page = costs.PAGE.read_text(encoding="utf-8")
-    assert costs.with_table(page) == page, "run: python -m tools.costs"
+    assert pages.standing(costs.PAGE, "costs") == costs.table(), "run: python -m tools.costs"
 
 
 def test_the_columns_add_up_to_the_whole_run() -> None:

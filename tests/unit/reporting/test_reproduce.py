@@ -9,12 +9,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from edgetrain.cli.commands.federate import federate
-from edgetrain.cli.typed_input import compose, parse_target
 from edgetrain.contracts import RunInput
-from edgetrain.reporting.reproduce import OPTIONS, federate_command
+from edgetrain.federated.run_options import OPTIONS
+from edgetrain.reporting.reproduce import federate_command
+from edgetrain.sdk.run_inputs import compose
 
 
-def typed(command: str, tmp_path) -> RunInput:
+def typed(command: str) -> RunInput:
     """Parse a command line with the command itself, and return the run's input."""
     app = typer.Typer()
     app.command()(federate)
@@ -23,13 +24,11 @@ def typed(command: str, tmp_path) -> RunInput:
     assert words[:2] == ["edgetrain", "federate"]
     context = typer.main.get_command(app).make_context("federate", words[2:], resilient_parsing=False)
     given = context.params
-    fields = {name: given[option.removeprefix("--").replace("-", "_")] for name, option in OPTIONS.items()}
-    file = None
-    if document:
-        assert str(given["input_file"]) == "-"
-        file = tmp_path / "input.json"
-        file.write_text(json.loads(json.dumps(shlex.split(document)[0])))
-    return RunInput.model_validate(compose(file, {**fields, "target": parse_target(given["target"])}))
+    options = {name: given[name] for name in OPTIONS}
+    assert not document or str(given["input_file"]) == "-"
+    return RunInput.model_validate(
+        compose(given["task"], options, json.loads(shlex.split(document)[0]) if document else None).input
+    )
 
 
 @pytest.mark.parametrize(
@@ -44,9 +43,9 @@ def typed(command: str, tmp_path) -> RunInput:
         {"task": "digits", "run_id": "a", "norm_statistics": "local"},
     ],
 )
-def test_the_command_is_the_run(document, tmp_path) -> None:
+def test_the_command_is_the_run(document) -> None:
     run_input = RunInput.model_validate(document)
-    assert typed(federate_command(run_input), tmp_path) == run_input
+    assert typed(federate_command(run_input)) == run_input
 
 
 @settings(max_examples=30, deadline=None)
@@ -56,7 +55,7 @@ def test_the_command_is_the_run(document, tmp_path) -> None:
     mu=st.floats(0, 100),
     rounds=st.integers(1, 10_000),
 )
-def test_no_digit_is_lost(tmp_path_factory, seed: int, rate: float, mu: float, rounds: int) -> None:
+def test_no_digit_is_lost(seed: int, rate: float, mu: float, rounds: int) -> None:
     document = {
         "task": "t",
         "run_id": "r",
@@ -65,4 +64,4 @@ def test_no_digit_is_lost(tmp_path_factory, seed: int, rate: float, mu: float, r
         "client": {"learning_rate": rate, "proximal_mu": mu},
     }
     run_input = RunInput.model_validate(document)
-    assert typed(federate_command(run_input), tmp_path_factory.mktemp("typed")) == run_input
+    assert typed(federate_command(run_input)) == run_input

@@ -40,7 +40,7 @@ def test_a_run_ends_with_a_published_model(federation: Federation) -> None:
 
 
 def test_an_outsider_recomputes_a_round_from_its_objects(federation: Federation) -> None:
-    """This only needs NumPy, safetensors and JSON, as docs/examples/recompute_round.py shows."""
+    """This only needs NumPy, safetensors and JSON, as examples/recompute_round.py shows."""
     federation.start(updates_per_tile=2)
     federation.play()
     read = federation.runs.get

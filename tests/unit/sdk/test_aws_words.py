@@ -1,7 +1,7 @@
 """Requests of the clients to AWS, and the conversion of the responses (stubbed, without sockets)."""
 
-from types import SimpleNamespace
 from datetime import UTC, datetime
+from types import SimpleNamespace
 
 import boto3
 import pytest
@@ -163,7 +163,10 @@ def test_outputs_of_all_stacks_without_references_between_stacks():
 def test_a_stack_that_is_not_there_adds_nothing():
     client, stub = stubbed("cloudformation")
     answers(stub, stack("EdgetrainFederated"))
-    assert read_stacks(SimpleNamespace(stack=None, client=lambda _: client)) == ({"EdgetrainFederated": "CREATE_COMPLETE"}, {})
+    assert read_stacks(SimpleNamespace(stack=None, client=lambda _: client)) == (
+        {"EdgetrainFederated": "CREATE_COMPLETE"},
+        {},
+    )
     stub.add_client_error("describe_stacks", "AccessDenied")
     with pytest.raises(ClientError):
         read_stacks(SimpleNamespace(stack=None, client=lambda _: client))
@@ -211,6 +214,7 @@ class Functions:
     """Responses of CloudFormation and Lambda for `log_groups`."""
 
     is_local = True
+    stack = None
 
     def __init__(self, resources):
         self.resources = resources

@@ -10,11 +10,11 @@ from PIL import Image
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.cli.data_options import DataOptions
 from edgetrain.contracts import DetectorSpec, TensorSpec
 from edgetrain.detection.pictures import resize
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.runtime.frozen import measure
+from edgetrain.sdk.data_options import DataOptions
 from edgetrain.tasks import backbones, mobilenet, objects
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.detection import Detection

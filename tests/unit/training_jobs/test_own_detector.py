@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.cli.data_options import DataOptions
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated import weights
 from edgetrain.runtime.features import Features
+from edgetrain.sdk.data_options import DataOptions
 from edgetrain.tasks.compiler.building import task_spec
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.digits import Digits

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from edgetrain.cli.cloud import deploy_application, poll_interval
+from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import CLOUD, fresh_cloud
 from edgetrain.cli.demos.loop.device import TASK, Device
 from edgetrain.cli.demos.loop.night_scenes import is_wrong, score, sheet, sights
@@ -16,6 +16,7 @@ from edgetrain.cli.steps import Say, Steps
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.scenes import LABELS, GeneratedScenes
+from edgetrain.sdk.clouds import poll_interval
 from edgetrain.sdk.connection import Connection
 from edgetrain.sdk.devices import enrol
 from edgetrain.sdk.documents import LoopDocument, TrainingDocument

@@ -23,7 +23,7 @@ from tests.unit.fakes.api import FakeContext
 from tests.unit.fakes.aws import fake_aws
 from tests.unit.fakes.contributions import create_ledger
 
-EVENT = json.loads((Path(__file__).parents[2] / "events" / "keeper" / "keep_masks.json").read_text())
+EVENT = json.loads((Path(__file__).parents[3] / "events" / "keeper" / "keep_masks.json").read_text())
 
 
 class Functions:

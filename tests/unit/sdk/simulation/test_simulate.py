@@ -1,5 +1,9 @@
 """Simulate runs without a cloud."""
 
+import subprocess
+import sys
+import tempfile
+
 import numpy as np
 import pytest
 
@@ -66,3 +70,22 @@ def test_a_strategy_of_ones_own_from_a_file(tmp_path, simulated):
     (code,) = (tmp_path / "run" / "models" / "strategies").iterdir()
     code.write_text("another")
     assert [finding.code for finding in verify_run(runs, models, found.run.run_id).findings] == ["altered"]
+
+
+def test_without_a_folder_the_disk_does_not_fill(tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    sizes = []
+
+    def measure(_round):
+        sizes.append(sum(path.stat().st_size for path in tmp_path.rglob("*") if path.is_file()))
+
+    found = edgetrain.simulate("digits", data=DATA, on_round=measure, strategy="fedadam", **INPUT | {"rounds": 8})
+    assert max(sizes[2:]) - sizes[2] < 200, "the digits of the records' numbers"
+    assert len(found.history["accuracy"]) == 8
+
+
+def test_a_script_needs_no_guard(tmp_path):
+    script = tmp_path / "script.py"
+    script.write_text("import edgetrain\nprint('began')\nprint(edgetrain.simulate('digits', rounds=1).run.status)\n")
+    done = subprocess.run([sys.executable, script], capture_output=True, text=True, check=False)
+    assert done.stdout.split() == ["began", "SUCCEEDED"], done.stderr

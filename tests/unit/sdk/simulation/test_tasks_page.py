@@ -10,7 +10,7 @@ import edgetrain
 from edgetrain.datasets.client_files import CsvSource, HoldOut
 from edgetrain.tasks.registry import get_task
 
-PAGE = Path(__file__).parents[3] / "docs" / "tasks.md"
+PAGE = Path(__file__).parents[4] / "docs" / "tasks.md"
 
 
 @pytest.fixture(scope="module")

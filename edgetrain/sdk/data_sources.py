@@ -5,22 +5,24 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from edgetrain.cli import console
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.sdk.reporter import Reporter
 from edgetrain.tasks.base import Task
+from edgetrain.text.folders import shown_in
+from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
-    from edgetrain.cli.data_options import DataOptions
     from edgetrain.datasets.annotated_folder import AnnotatedFolder
+    from edgetrain.sdk.data_options import DataOptions
 
 TEST_SHARE: Final = 0.1
 #: Smallest test set over all clients, as far as a fifth of their examples is enough for it.
 TESTED: Final = 100
 
 
-def source_of(options: "DataOptions", task: Task, seed: int) -> ClientSource:
+def source_of(options: "DataOptions", task: Task, seed: int, reporter: Reporter) -> ClientSource:
     """Return the source that the options name. See `DataOptions.data` for the errors."""
     from edgetrain.datasets.client_files import CsvSource, NpzSource
 
@@ -40,15 +42,16 @@ def source_of(options: "DataOptions", task: Task, seed: int) -> ClientSource:
         from edgetrain.datasets.class_folders import ClassFolders
 
         return ClassFolders(task, existing_folder("--images", options.images), hold_out)
-    return _pictures(options, task, seed, hold_out)
+    return _pictures(options, task, seed, hold_out, reporter)
 
 
-def existing_folder(option: str, folder: Path) -> Path:
+def existing_folder(option: str, given: Path | str) -> Path:
     """Return the value of an option.
 
     Raises:
         UsageError: it is not a folder.
     """
+    folder = from_home(given)
     if not folder.is_dir():
         raise UsageError(f"{option} {folder}: expected a folder")
     return folder
@@ -64,7 +67,7 @@ def _writers(task: Task, count: int, seed: int, hold_out: HoldOut) -> ClientSour
     return GeneratedWriters(task, count, seed, hold_out)
 
 
-def _pictures(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut) -> ClientSource:
+def _pictures(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut, reporter: Reporter) -> ClientSource:
     from edgetrain.datasets.pictures import PictureSource
     from edgetrain.datasets.scenes import GeneratedScenes
 
@@ -72,13 +75,13 @@ def _pictures(options: "DataOptions", task: Task, seed: int, hold_out: HoldOut) 
         return PictureSource(task, GeneratedScenes(options.generate, seed), replace(hold_out, together=0))
     if task.kind != "detection":  # before anything is downloaded or read
         raise UsageError(f"task {task.name} is not a detector: for images with boxes, use --task detection")
-    collection = _annotated(options, () if task.takes_labels() else task.labels)
+    collection = _annotated(options, () if task.takes_labels() else task.labels, reporter)
     if collection.has_test and options.test_share is not None:
         raise UsageError("--test-share cannot be used with data whose own splits define the test set: leave it out")
     return PictureSource(task, collection, hold_out)
 
 
-def _annotated(options: "DataOptions", classes: Sequence[str]) -> "AnnotatedFolder":
+def _annotated(options: "DataOptions", classes: Sequence[str], reporter: Reporter) -> "AnnotatedFolder":
     from edgetrain.datasets.coco import CocoFolder
     from edgetrain.datasets.formats import COCO, other_format
     from edgetrain.datasets.voc import VocFolder
@@ -90,7 +93,7 @@ def _annotated(options: "DataOptions", classes: Sequence[str]) -> "AnnotatedFold
         path = _existing("--yolo", options.yolo, "a folder, data.yaml or obj.data")
         return YoloFolder(path, options.clients, classes, options.encoding)
     if options.coco is None:
-        return _public(options.dataset or "", options.clients, classes)
+        return _public(options.dataset or "", options.clients, classes, reporter)
     path = _existing("--coco", options.coco, "an annotation file, such as instances_train2017.json, or a folder")
     if (
         path.is_file()
@@ -104,7 +107,7 @@ def _annotated(options: "DataOptions", classes: Sequence[str]) -> "AnnotatedFold
     return CocoFolder(path, images, options.clients, classes)
 
 
-def _public(name: str, clients: int | None, classes: Sequence[str]) -> "AnnotatedFolder":
+def _public(name: str, clients: int | None, classes: Sequence[str], reporter: Reporter) -> "AnnotatedFolder":
     """Open a public data set: the pinned files, or the user's own copy in any of the three formats."""
     from edgetrain.datasets.coco import CocoFolder
     from edgetrain.datasets.download import downloaded
@@ -114,20 +117,61 @@ def _public(name: str, clients: int | None, classes: Sequence[str]) -> "Annotate
     from edgetrain.datasets.yolo import YoloFolder
 
     dataset = public_dataset(name)
-    console.note(f"{dataset.credit} ({dataset.repository}). Licence: {dataset.licence}.")
+    reporter.note(f"{dataset.credit} ({dataset.repository}). Licence: {dataset.licence}.")
     copy = users_copy(dataset)
     if copy is None or dataset.is_in(copy):
-        collection = VocFolder(copy or downloaded(dataset, console.counting), clients, classes)
+        collection = VocFolder(copy or downloaded(dataset, reporter.counting), clients, classes)
         collection.dataset = dataset.name
         return collection
-    console.note(f"Using your own copy in {copy}, which differs from the pinned files of commit {dataset.commit[:7]}.")
+    reporter.note(f"Using your own copy in {copy}, which differs from the pinned files of commit {dataset.commit[:7]}.")
     readers: dict[Format, Callable[..., AnnotatedFolder]] = {VOC: VocFolder, COCO: CocoFolder, YOLO: YoloFolder}
     formats = formats_in(copy)
     reader = next((reader for known, reader in readers.items() if known in formats), VocFolder)
     return reader(copy, clients=clients, classes=classes)
 
 
-def _existing(option: str, path: Path, expected: str) -> Path:
+def _existing(option: str, given: Path | str, expected: str) -> Path:
+    path = from_home(given)
     if not path.exists():
         raise UsageError(f"{option} {path} does not exist: expected {expected}")
     return path
+
+
+def options_for_folder(given: Path) -> "DataOptions":
+    """Return the option that reads a folder, by the files in it.
+
+    Raises:
+        UsageError: it is not a folder, or has no known layout.
+    """
+    from edgetrain.datasets.client_files import CsvSource
+    from edgetrain.datasets.formats import COCO, VOC, YOLO, formats_in
+    from edgetrain.sdk.data_options import DataOptions
+
+    folder = from_home(given)
+    if not folder.is_dir():
+        raise UsageError(
+            f'data is {given}, which is not a folder: expected one with a file for each client, as in data="stations"'
+        )
+    shown = shown_in(folder)
+    endings = {path.suffix.lower() for path in shown if path.is_file()}
+    if ".npz" in endings:
+        return DataOptions(npz=folder)
+    if endings & set(CsvSource.endings) - {".txt"}:
+        return DataOptions(csv=folder)
+    found = formats_in(folder)
+    for known, options in (
+        (COCO, DataOptions(coco=folder)),
+        (VOC, DataOptions(voc=folder)),
+        (YOLO, DataOptions(yolo=folder)),
+    ):
+        if known in found:
+            return options
+    if any((folder / "train").glob("*.json")):
+        return DataOptions(leaf=folder)
+    if any(path.is_dir() for path in shown):
+        return DataOptions(images=folder)
+    if ".txt" in endings:
+        return DataOptions(csv=folder)
+    raise UsageError(
+        f"{folder} has no data in a known layout (docs/data.md): name it, as in data=edgetrain.DataOptions(csv=...)"
+    )

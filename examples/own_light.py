@@ -1,6 +1,6 @@
 """Compare averaged batch statistics with statistics that each client keeps, on clients with different light.
 
-    python docs/examples/own_light.py
+    python examples/own_light.py
 
 The digits of scikit-learn are divided among 20 clients, each with its own brightness and contrast, like cameras. A small network with
 BatchNormalization is trained twice. The program prints the accuracy on the clients' own test sets.
@@ -14,20 +14,16 @@ import numpy as np
 from keras import Sequential, layers
 
 import edgetrain
-from edgetrain.datasets.sources import ClientPart, ClientSource
-from edgetrain.tasks.digits import Digits
+from edgetrain import ClientPart, ClientSource
 
 CLIENTS, HELD_OUT, ROUNDS = 20, 0.2, 20
 
 
-class Lit(Digits):
-    """The digits, with a network that has batch normalisation."""
-
-    name = "lit"
-
-    def models(self) -> Mapping[str, Any]:
-        """Return the one network."""
-        members = [
+def model() -> Sequential:
+    """Return a small network with batch normalisation."""
+    return Sequential(
+        [
+            layers.Input((8, 8, 1)),
             layers.Conv2D(16, 3, padding="same", use_bias=False),
             layers.BatchNormalization(momentum=0.9),
             layers.ReLU(),
@@ -35,7 +31,7 @@ class Lit(Digits):
             layers.Flatten(),
             layers.Dense(10),
         ]
-        return {"cnn": lambda: Sequential([layers.Input(self.x.shape), *members])}
+    )
 
 
 class Cameras(ClientSource):
@@ -51,7 +47,7 @@ class Cameras(ClientSource):
         return 2 * CLIENTS
 
     def __iter__(self) -> Iterator[ClientPart]:
-        examples, draws = Digits().load(), np.random.default_rng(0)
+        examples, draws = edgetrain.get_task("digits").load(), np.random.default_rng(0)
         parts = np.array_split(draws.permutation(len(examples.x)), CLIENTS)
         for number, rows in enumerate(parts):
             contrast, brightness = draws.uniform(0.1, 1), draws.uniform(0, 1)
@@ -65,11 +61,13 @@ def main() -> None:
     """Train twice and print both accuracies."""
     for kept in ("average", "local"):
         run = edgetrain.simulate(
-            Lit(),
+            model,
             data=Cameras(),
             rounds=ROUNDS,
             clients_per_round=10,
-            client={"epochs": 2, "learning_rate": 0.05},
+            epochs=2,
+            batch_size=20,
+            learning_rate=0.05,
             evaluation_clients=CLIENTS,
             norm_statistics=kept,
         ).run

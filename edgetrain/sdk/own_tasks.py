@@ -3,14 +3,13 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from edgetrain.cli import console
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
     from edgetrain.sdk.federation import Federation
 
 
-def check_changes(federation: "Federation", typed: str, run_input: dict[str, Any]) -> None:
+def check_changes(federation: "Federation", typed: str, run_input: dict[str, Any], note: Callable[[str], None]) -> None:
     """Rebuild the task's program for a new run if the task's file has changed. An existing run keeps its program.
 
     Raises:
@@ -25,12 +24,12 @@ def check_changes(federation: "Federation", typed: str, run_input: dict[str, Any
         return
     task = changeable_task(typed)
     if task is not None:
-        update_program(federation, task, typed, console.note)
+        update_program(federation, task, typed, note)
     else:
-        _note_changes(federation, typed, "run")
+        _note_changes(federation, typed, "run", note)
 
 
-def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
+def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[[str], None]) -> str:
     """Make sure that a training job can train this task on its current data, and return the task's name.
 
     A task's file is uploaded as it is now. If only its name is typed, the job gets the file as it was last uploaded.
@@ -45,7 +44,7 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
 
     task = changeable_task(typed)
     if task is not None:
-        update_program(connect(), task, typed, console.note, for_job=True)
+        update_program(connect(), task, typed, note, for_job=True)
         return task.name
     if typed not in task_names():
         federation = connect()
@@ -54,17 +53,17 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str) -> str:
             raise UsageError(
                 f"a training job needs the file of task {typed}, which was not uploaded: train with --task FILE"
             )
-        _note_changes(federation, typed, "training")
+        _note_changes(federation, typed, "training", note)
     return typed
 
 
-def _note_changes(federation: "Federation", name: str, what: str) -> None:
+def _note_changes(federation: "Federation", name: str, what: str, note: Callable[[str], None]) -> None:
     """Print a note if the task's file is in the current folder, and has changed since the import."""
     from edgetrain.sdk.task_changes import is_outdated
     from edgetrain.tasks.registry import file_here
 
     file = file_here(name)
     if file is not None and is_outdated(federation.models, name, file):
-        console.note(
+        note(
             f"{file} has changed since the import, but the {what} uses the imported version: use --task {file} to train the changed file."
         )

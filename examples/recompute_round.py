@@ -1,7 +1,7 @@
 """Recompute every round's model from the objects in RunsBucket, bit for bit, without Edgetrain's code.
 
     eval "$(edgetrain env)"                      # only for the embedded cloud
-    edgetrain runs show RUN --json | python docs/examples/recompute_round.py
+    edgetrain runs show RUN --json | python examples/recompute_round.py
 
 Needs boto3, NumPy and safetensors. An update d of a client with n examples becomes the integers rint(n d 2^f), which are added. From
 their mean, the run's strategy computes a step in float64 (docs/reference/run-input.md has the equations). The next model is the previous

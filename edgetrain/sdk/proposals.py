@@ -5,9 +5,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from edgetrain.cli import console
-from edgetrain.cli.data_options import DataOptions
 from edgetrain.errors import UsageError
+from edgetrain.sdk.data_options import DataOptions
+from edgetrain.sdk.data_options import Learned as Kind
+from edgetrain.sdk.reporter import SILENT, Reporter
 
 if TYPE_CHECKING:
     from edgetrain.datasets.tables.survey import Learned
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def task_for(name: str, options: DataOptions) -> Iterator["Task"]:
+def task_for(name: str, options: DataOptions, reporter: Reporter = SILENT) -> Iterator["Task"]:
     """Yield the task of this name. If it does not exist, generate it from tables or from folders of images.
 
     The file of a generated task is removed if the block raises, because the data may have been wrong.
@@ -24,13 +25,13 @@ def task_for(name: str, options: DataOptions) -> Iterator["Task"]:
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
         DataFileInvalid: the data cannot be read.
     """
-    from edgetrain.cli.data_sources import existing_folder
+    from edgetrain.sdk.data_sources import existing_folder
     from edgetrain.tasks.new_task import write_new
     from edgetrain.tasks.registry import get_task, new_file
 
     kind = options.source()
-    folder = options.images if kind == "images" else options.csv
-    learned: Learned | None = None if options.learn is None else options.learn.value
+    folder = options.path("images" if kind == "images" else "csv")
+    learned: Learned | None = None if options.learn is None else Kind(options.learn).value
     file = None if folder is None else new_file(name)
     if folder is None or file is None:
         if learned is not None:
@@ -44,10 +45,10 @@ def task_for(name: str, options: DataOptions) -> Iterator["Task"]:
         source, reasons = _from_tables(folder, options.label_column, learned, options.encoding)
     write_new(file, source)
     try:
-        console.note(f"Task {name} does not exist yet. Generated {file} from the data in {folder}:")
+        reporter.note(f"Task {name} does not exist yet. Generated {file} from the data in {folder}:")
         for reason in reasons:
-            console.note(f"- {reason}")
-        console.note(f"\n{source}")
+            reporter.note(f"- {reason}")
+        reporter.note(f"\n{source}")
         yield get_task(str(file) if "/" in str(file) else f"./{file}")
     except BaseException:
         file.unlink(missing_ok=True)

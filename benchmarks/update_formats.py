@@ -1,0 +1,46 @@
+"""Compare the accuracy and the uploaded bytes of int8 and float32 updates: `python -m benchmarks.update_formats`."""
+
+import argparse
+import tempfile
+from pathlib import Path
+from statistics import mean
+from typing import Final, Literal
+
+import edgetrain
+from benchmarks.tables import add_write_option, markdown, show
+
+FORMATS: Final[tuple[Literal["float32", "int8"], ...]] = ("float32", "int8")
+#: The accuracy of a run is the mean of its last rounds, since single rounds differ by more than the formats.
+LAST: Final = 10
+
+
+def main() -> None:
+    """Simulate femnist with each format and seed, and print the table."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--leaf", help="a folder with LEAF's FEMNIST (default: 100 generated writers)")
+    parser.add_argument("--rounds", type=int, default=100, help="(100)")
+    parser.add_argument("--seeds", type=int, default=2, help="(2)")
+    add_write_option(parser, "docs/protocol.md")
+    options = parser.parse_args()
+    data = edgetrain.DataOptions(leaf=options.leaf) if options.leaf else edgetrain.DataOptions(generate_writers=100)
+    rows = []
+    for name in FORMATS:
+        results = [
+            edgetrain.simulate(
+                "femnist", model="small", data=data, rounds=options.rounds, seed=seed, update_format=name
+            )
+            for seed in range(options.seeds)
+        ]
+        accuracies = [100 * result.history["accuracy"][-LAST:].mean() for result in results]
+        with tempfile.TemporaryDirectory() as folder:
+            kept = edgetrain.simulate("femnist", model="small", data=data, rounds=1, update_format=name, folder=folder)
+            size = Path(folder, "runs", kept.run.rounds[0].updates[0].key).stat().st_size
+        rows.append(
+            [name, f"{size / 1000:.0f}", f"{mean(accuracies):.2f} %", ", ".join(f"{one:.2f}" for one in accuracies)]
+        )
+    title = f"femnist, {'LEAF' if options.leaf else '100 generated writers'}, {options.rounds} rounds"
+    show(markdown([title, "kB of an update", f"accuracy, last {LAST} rounds", "by seed"], rows), "int8", options.write)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,86 @@
+"""Clients' examples that are in memory, and a test set that belongs to no client."""
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, replace
+from typing import Any, ClassVar
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.datasets.owners import client_ids
+from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource, checked_examples
+from edgetrain.datasets.tables.headers import listed
+from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.tasks.base import Task
+
+Arrays = tuple[npt.NDArray[Any], npt.NDArray[Any]]
+
+
+class ArraySource(ClientSource):
+    """`x` [n, ...] and `y` [n, ...] of each client, by its name. `columns` name an example's numbers, if they came from a table."""
+
+    kind: ClassVar[str] = "arrays"
+
+    def __init__(
+        self, task: Task, clients: Mapping[str, Arrays], hold_out: HoldOut, columns: tuple[str, ...] = ()
+    ) -> None:
+        ids = client_ids(clients)
+        empty = [name for name, (x, y) in clients.items() if x.shape[:1] == y.shape[:1] == (0,)]
+        self.notes = [f"Skipped, because they have no examples: {listed(empty)}"] if empty else []
+        self._task, self._hold_out, self.columns = task, replace(hold_out, clients=len(clients)), columns
+        self._clients = {ids[name]: clients[name] for name in sorted(clients, key=ids.__getitem__) if name not in empty}
+
+    def description(self) -> Mapping[str, Any]:
+        """Return the hash of all clients' examples, and how test examples are chosen."""
+        total = hashlib.sha256(repr(self.columns).encode())
+        for client, arrays in self._clients.items():
+            total.update(f"{client} {digest_of(arrays)}\n".encode())
+        return {"kind": self.kind, "sha256": total.hexdigest(), "hold_out": asdict(self._hold_out)}
+
+    def __len__(self) -> int:
+        """See `ClientSource`."""
+        return len(self._clients) * (2 if self._hold_out.share else 1)
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """See `ClientSource`."""
+        for client, arrays in self._clients.items():
+            x, y = checked_examples(self._task, f"client {client}", *arrays)
+            tested = self._hold_out.rows(client, len(y))
+            yield ClientPart(client, False, x[~tested], y[~tested])
+            if tested.any():
+                yield ClientPart(client, True, x[tested], y[tested])
+
+
+class WithTestSet(ClientSource):
+    """Another source, and the examples on which each round's model is measured instead of the clients' test examples."""
+
+    has_common_test: ClassVar[bool] = True
+
+    def __init__(self, task: Task, source: ClientSource, test: Arrays) -> None:
+        self._source, self._test = source, checked_examples(task, "the test set", *test)
+        self.kind = source.kind  # type: ignore[misc]
+
+    def description(self) -> Mapping[str, Any]:
+        """See `ClientSource`."""
+        self._source.earlier_columns = self.earlier_columns
+        return {**self._source.description(), "test_sha256": digest_of(self._test)}
+
+    def __len__(self) -> int:
+        """See `ClientSource`."""
+        return len(self._source) + 1
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """See `ClientSource`."""
+        yield from self._source
+        self.notes, self.columns = self._source.notes, self._source.columns
+        yield ClientPart(NO_CLIENT, True, *self._test)
+
+
+def digest_of(arrays: Arrays) -> str:
+    """Return the SHA-256 of arrays with their shapes and types, in hex."""
+    total = hashlib.sha256()
+    for array in arrays:
+        total.update(f"{array.dtype.str}{array.shape}".encode())
+        total.update(np.ascontiguousarray(array).reshape(-1).view(np.uint8).data)
+    return total.hexdigest()

@@ -1,0 +1,210 @@
+"""The options of a run: one table for `simulate`, `federate` and `plan`, in Python and on the command line, and for reports."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Annotated, Any, Final, Literal, TypedDict
+
+from edgetrain.support.options import Option, flag, option_of
+
+RUN: Final = "Run"
+CLIENTS: Final = "Client training"
+ROUNDS: Final = "Rounds"
+PRIVACY: Final = "Differential privacy"
+
+
+def _of_clients(name: str, about: str) -> Option:
+    return Option(CLIENTS, about, "the task's default", field=f"client.{name}")
+
+
+class OtherRunOptions(TypedDict, total=False):
+    """`RunOptions` without the two that `simulate` has as parameters of its own."""
+
+    rounds: Annotated[int | None, Option(RUN, "Number of rounds.", "10")]
+    clients_per_round: Annotated[
+        int | None, Option(RUN, "Clients selected for each round; all clients if there are fewer.", "10")
+    ]
+    devices: Annotated[
+        int | None,
+        Option(
+            RUN,
+            "Number of devices and browsers that may join each round, in addition to the clients.",
+            "0",
+            field="cohort.device",
+        ),
+    ]
+    server_learning_rate: Annotated[
+        float | None,
+        Option(
+            RUN,
+            "Learning rate of the server for the mean update.",
+            "the strategy's default",
+            field="strategy.server_learning_rate",
+        ),
+    ]
+    weighting: Annotated[
+        Literal["examples", "uniform"] | None,
+        Option(
+            RUN,
+            "Weight of an update: its number of `examples`, or 1 (`uniform`).",
+            "examples",
+            field="strategy.weighting",
+        ),
+    ]
+    target: Annotated[
+        str | Mapping[str, Any] | None,
+        Option(RUN, "Stop the run when a metric reaches this value.", metavar="METRIC=VALUE"),
+    ]
+    budget_dollars: Annotated[
+        float | None,
+        Option(
+            RUN,
+            "Stop the run before its cost on AWS, by list prices, exceeds this amount.",
+            "no limit",
+            ("--budget",),
+            "DOLLARS",
+        ),
+    ]
+    base_version: Annotated[
+        int | None, Option(RUN, "Start from the weights of this published version.", "the task's initial weights")
+    ]
+    initial_seed: Annotated[
+        int | None, Option(RUN, "Seed for drawing the model's initial weights.", "the task's initial weights")
+    ]
+    run_id: Annotated[
+        str | None, Option(RUN, "Id of the run. If the run exists, it is followed or resumed.", "generated")
+    ]
+    evaluation_clients: Annotated[
+        int | None,
+        Option(
+            RUN,
+            "Number of clients that evaluate each round's model on their own test set (`edgetrain data hold-out`).",
+            "0",
+        ),
+    ]
+    epochs: Annotated[int | None, _of_clients("epochs", "Passes over a client's data in each round.")]
+    batch_size: Annotated[int | None, _of_clients("batch_size", "Examples per training step.")]
+    optimizer: Annotated[
+        Literal["sgd", "adam"] | None, _of_clients("optimizer", "The clients' optimizer: `sgd` or `adam`.")
+    ]
+    learning_rate: Annotated[float | None, _of_clients("learning_rate", "Learning rate of the clients.")]
+    steps: Annotated[int | None, _of_clients("steps", "Training steps in each round, instead of --epochs.")]
+    proximal_mu: Annotated[
+        float | None, _of_clients("proximal_mu", "FedProx: strength of the pull towards the global model.")
+    ]
+    clip_norm: Annotated[float | None, _of_clients("clip_norm", "Maximum norm of the gradient in a training step.")]
+    norm_statistics: Annotated[
+        Literal["average", "local"] | None,
+        Option(
+            CLIENTS,
+            "Statistics of BatchNormalization layers: `average` over the clients, or `local` to each client.",
+            "average",
+        ),
+    ]
+    secure_aggregation: Annotated[bool | None, Option(CLIENTS, "Mask the updates, so that only their sum can be read.")]
+    update_format: Annotated[
+        Literal["float32", "int8"] | None,
+        Option(CLIENTS, "Encoding of the updates: `float32`, or `int8` with a quarter of the bytes.", "float32"),
+    ]
+    epsilon: Annotated[
+        float | None,
+        Option(
+            PRIVACY,
+            "Maximum privacy loss per client over all rounds (docs/privacy.md). Determines the noise.",
+            "not private",
+            field="privacy.epsilon",
+        ),
+    ]
+    noise_multiplier: Annotated[
+        float | None,
+        Option(
+            PRIVACY,
+            "Standard deviation of the noise, as a multiple of the clip norm; instead of --epsilon.",
+            "calculated from epsilon",
+            field="privacy.noise_multiplier",
+        ),
+    ]
+    privacy_clip_norm: Annotated[
+        Literal["adaptive"] | float | None,
+        Option(
+            PRIVACY,
+            "Private runs: scale larger updates down to this norm, or to their median norm (`adaptive`).",
+            "adaptive",
+            ("--privacy-clip-norm", "--update-norm"),
+            "NUMBER|adaptive",
+            "privacy.clip_norm",
+        ),
+    ]
+    min_clients: Annotated[
+        int | None,
+        Option(
+            ROUNDS,
+            "Minimum number of accepted updates in each round (with 3 or 4 clients, one may fail).",
+            "80 % of the clients",
+        ),
+    ]
+    round_timeout_seconds: Annotated[
+        int | None,
+        Option(
+            ROUNDS,
+            "Time limit for the updates of a round; later updates are ignored.",
+            "600",
+            ("--round-timeout",),
+            "SECONDS",
+        ),
+    ]
+    device_wait_seconds: Annotated[
+        int | None,
+        Option(ROUNDS, "Time that a round waits for devices and browsers.", "300", ("--device-wait",), "SECONDS"),
+    ]
+    max_concurrency: Annotated[
+        int | None, Option(ROUNDS, "Maximum number of Lambda functions that train at the same time.", "10")
+    ]
+    # The other fields of the input. Commands take them with --input.
+    client: Mapping[str, Any] | None
+    privacy: Mapping[str, Any] | None
+    cohort: Mapping[str, int] | None
+    cohorts: Sequence[Sequence[str]] | None
+    device_goal: int | None
+    over_select: float | None
+    updates_per_tile: int | None
+    max_abs_delta: float | None
+    max_examples: int | None
+    max_update_norm: float | None
+    max_device_examples: int | None
+    rounds_per_execution: int | None
+
+
+class RunOptions(OtherRunOptions, total=False):
+    """The keywords of `simulate`, `Deployment.federate` and `Deployment.plan`; None means the default.
+
+    Each field of a run's input is one (docs/reference/run-input.md), and so is each run option of the commands, with underscores for
+    hyphens. `epochs=2` means `client={"epochs": 2}`.
+    """
+
+    strategy: Annotated[
+        str | Path | Mapping[str, Any] | None,
+        Option(
+            RUN,
+            "Aggregation strategy: fedavg, fedavgm, fedadagrad, fedadam, fedyogi; median, trimmed_mean, krum, multi_krum, "
+            "bulyan, geometric_median, which are robust against malicious clients; or a Python file with your own.",
+            "fedavg",
+            metavar="NAME|FILE",
+            field="strategy.name",
+        ),
+    ]
+    seed: Annotated[
+        int | None,
+        Option(
+            RUN,
+            "Seed for selecting clients and shuffling their examples; in a simulation also for splitting the data.",
+            "0",
+        ),
+    ]
+
+
+#: Python name -> the option, for those that commands have.
+OPTIONS: Final = {
+    name: option for name, annotation in RunOptions.__annotations__.items() if (option := option_of(annotation))
+}
+#: Dotted field of a run's input -> its option on the command line.
+FLAGS: Final = {option.field or name: (*option.flags, flag(name))[0] for name, option in OPTIONS.items()}

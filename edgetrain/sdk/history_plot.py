@@ -1,0 +1,41 @@
+"""Draw a run's history. Importing this module imports Matplotlib."""
+
+import io
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+from matplotlib.figure import Figure
+from matplotlib.ticker import MaxNLocator
+
+#: Rounds up to which each is marked with a dot.
+MARKED: Final = 30
+
+
+class _Shown(Figure):
+    """A figure that a notebook shows even if pyplot was never imported."""
+
+    def _repr_png_(self) -> bytes:
+        png = io.BytesIO()
+        self.savefig(png, format="png")
+        return png.getvalue()
+
+
+def history_figure(history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequence[str], title: str) -> Figure:
+    """Return a figure with the first of `metrics` that the history has, and with the losses."""
+    panels = {name: {"test set": history[name]} for name in [name for name in metrics if name in history][:1]}
+    losses = {"test set": history.get("loss"), "clients, during training": history["train_loss"]}
+    panels["loss"] = {label: line for label, line in losses.items() if line is not None and not np.isnan(line).all()}
+    figure = _Shown(figsize=(5 * len(panels), 3.8), layout="constrained")
+    figure.suptitle(title)
+    for axes, (name, lines) in zip(figure.subplots(1, len(panels), squeeze=False)[0], panels.items(), strict=True):
+        for (label, line), style in zip(lines.items(), ("-", ":"), strict=False):
+            axes.plot(range(1, len(line) + 1), line, style, marker="o" if len(line) <= MARKED else "", label=label)
+        axes.set(xlabel="round", ylabel=name.replace("_", " "))
+        axes.xaxis.set_major_locator(MaxNLocator(integer=True, min_n_ticks=1))
+        axes.grid(color="#e6e6e6")
+        axes.spines[["top", "right"]].set_visible(False)
+        if lines:
+            axes.legend(edgecolor="none")
+    return figure

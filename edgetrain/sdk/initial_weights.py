@@ -1,0 +1,44 @@
+"""Draw a task's initial weights with a run's `initial_seed`. This needs Keras, which the functions lack."""
+
+from collections.abc import Callable
+
+from edgetrain import keys
+from edgetrain.errors import TaskChanged, UsageError
+from edgetrain.federated import weights
+from edgetrain.sdk.federation import Federation
+from edgetrain.sdk.task_changes import task_of_data
+from edgetrain.stores.current_task import file_of, read_index, read_program
+from edgetrain.support.random_state import random_state_kept
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import build_model
+from edgetrain.tasks.compiler.building import INITIAL_SEED
+from edgetrain.tasks.silence import quiet
+
+
+def store_seeded_weights(federation: Federation, name: str, task: Callable[[], Task], seed: int) -> None:
+    """Store the initial weights for a seed with the current program of the task `name`, unless they exist. Then `task` is not called.
+
+    Raises:
+        TaskChanged: the task's model is not that of the program.
+        UsageError: the model has the same weights with every seed.
+    """
+    index = read_index(federation.data, name)
+    program, spec = read_program(federation.models, index)
+    key = keys.seeded_weights(name, program.program_id, seed)
+    if federation.models.find(key) is not None:
+        return
+    fitted = task_of_data(index, task()).with_model(spec.model)
+    with quiet(), random_state_kept():
+        from edgetrain.tasks.compiler.exporting import seeded
+        from edgetrain.tasks.compiler.variables import program_weights, weight_specs
+
+        model = seeded(lambda: build_model(fitted, spec.model), seed)
+    if weight_specs(model) != spec.weights:
+        raise TaskChanged(f"the model of task {name!r} has changed since its program was built: import the task again")
+    body = weights.encode(program_weights(model))
+    if seed != INITIAL_SEED and body == federation.models.get(file_of(program, keys.WEIGHTS_FILE).key):
+        raise UsageError(
+            f"initial_seed is {seed}, but the model of task {name!r} brings its own weights: expected a function that builds the model, "
+            "as in edgetrain.simulate(build_model, initial_seed=1, ...)"
+        )
+    federation.models.put_once(key, body)

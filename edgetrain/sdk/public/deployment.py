@@ -1,0 +1,216 @@
+"""`Deployment`: Edgetrain in a cloud, for programs and for the commands."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Unpack
+
+from edgetrain.errors import DataNotFound, NotDeployed, UsageError
+from edgetrain.federated.run_options import RunOptions
+from edgetrain.sdk.public.devices import Devices
+from edgetrain.sdk.public.models import Models
+from edgetrain.sdk.public.privacy import Privacy
+from edgetrain.sdk.public.runs import Run, Training
+from edgetrain.sdk.reporter import Reporter
+from edgetrain.sdk.session import Session, typed_task
+
+if TYPE_CHECKING:
+    import numpy.typing as npt
+
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.documents import ImportDocument
+    from edgetrain.sdk.model_documents import DetectedDocument
+    from edgetrain.sdk.public.types import DataLike, TaskLike, TestLike
+    from edgetrain.sdk.run_documents import PlanDocument, RunSummary
+
+
+class Deployment:
+    """Edgetrain in a cloud, embedded or on AWS. `edgetrain.connect` and `edgetrain.up` return it.
+
+    Attributes:
+        models: Published model versions: list, download, promote, roll out.
+        privacy: The spent epsilon and the budget of a task's data.
+        devices: The fleet: enrol, list, revoke.
+
+    Examples:
+        >>> imported = deployment.import_data(keras_model, name="mine", data=parts, test=(test_x, test_y))
+        >>> result = deployment.federate("mine", rounds=2).wait()
+        >>> deployment.models.show("mine").version == result.run.model.version
+        True
+    """
+
+    def __init__(self, connect: "Callable[[], Connection]", reporter: Reporter) -> None:
+        self._session = Session(connect, reporter)
+        self.models: Models = Models(self._session)
+        self.privacy: Privacy = Privacy(self._session)
+        self.devices: Devices = Devices(self._session)
+
+    def outputs(self) -> Mapping[str, str]:
+        """Return the outputs of the stacks, such as `StateMachineArn` and `ApiUrl`."""
+        from edgetrain.sdk.outputs import read_outputs
+
+        return read_outputs(self._session.connection)
+
+    def import_data(
+        self,
+        task: "TaskLike",
+        *,
+        name: str | None = None,
+        data: "DataLike | None" = None,
+        test: "TestLike | None" = None,
+        clients: int | None = None,
+        alpha: float | None = None,
+        labels: Sequence[str] | None = None,
+        label_column: str | Sequence[str] | None = None,
+        client_column: str | None = None,
+        model: str | None = None,
+        seed: int = 0,
+    ) -> "ImportDocument":
+        """Upload the clients' data and the task's training program. New runs and trainings of the task use them.
+
+        A Keras model needs a `name`, which becomes that of its task. The other arguments are those of `edgetrain.simulate`.
+
+        Raises:
+            UsageError: An argument is invalid; the message shows a right one.
+            EdgetrainError: The task cannot be built, or the data do not fit it.
+        """
+        from edgetrain.sdk.arguments import Given, is_model, task_and_data
+        from edgetrain.sdk.client_data import columns_now
+        from edgetrain.sdk.importing import import_task
+        from edgetrain.support.random_state import random_state_kept
+
+        session, reporter = self._session, self._session.reporter
+        if name is None and is_model(task):
+            raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
+        tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
+        tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
+        given = Given(task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
+        with random_state_kept(), task_and_data(given, reporter) as (chosen, source):
+            federation = session.federation
+            with reporter.counting("Importing the clients' data") as stored:
+                document = import_task(
+                    federation, chosen, source, seed=seed, model=model, progress=reporter.note, stored=stored
+                )
+        session.imported[chosen.name] = chosen
+        for note in document.notes:
+            reporter.note(note)
+        return document
+
+    def examples(self, task: str | Path, client: str | None = None) -> "tuple[npt.NDArray[Any], npt.NDArray[Any]]":
+        """Return `(x, y)` of a task's imported test set, or of one client's training data, as the model gets them."""
+        from edgetrain.federated.weights import decode
+        from edgetrain.stores.base import read_verified
+        from edgetrain.stores.current_task import read_index
+
+        data = self._session.federation.data
+        index = read_index(data, self._session.name_of(task))
+        file = index.test if client is None else next((one for one in index.clients if one.client == client), None)
+        if file is None:
+            raise DataNotFound(
+                f"task {index.task!r} has no client {client!r}: expected one such as {index.clients[0].client!r}"
+            )
+        tensors = decode(read_verified(data, file.key, file.sha256))
+        return tensors["x"], tensors["y"]
+
+    def plan(
+        self, task: str | Path | None = None, run_input: Mapping[str, Any] | None = None, **options: Unpack[RunOptions]
+    ) -> "PlanDocument":
+        """Estimate the time, the data transfer and the cost on AWS of the run that `federate` would start with these arguments."""
+        from edgetrain.sdk.planning import plan
+        from edgetrain.sdk.run_inputs import compose
+        from edgetrain.sdk.starting import complete_input
+
+        wanted = compose(
+            None if task is None else typed_task(task), options, run_input, metric=self._first_metric(task)
+        )
+        federation = self._session.federation_for(wanted.task)
+        return plan(federation, complete_input(federation, wanted, None))
+
+    def federate(
+        self, task: str | Path | None = None, run_input: Mapping[str, Any] | None = None, **options: Unpack[RunOptions]
+    ) -> Run:
+        """Start a federated run on a task's imported data, and return at once.
+
+        Args:
+            task: The task's name. If it is its file, changes since the import are built first.
+            run_input: A whole input of the state machine, whose fields `task` and the options override.
+            **options: The run's options, such as `rounds`, `strategy` and `epochs`.
+
+        Raises:
+            InvalidRunInput: An option is invalid.
+            TaskNotFound: The task does not exist.
+        """
+        from edgetrain.sdk.own_tasks import check_changes
+        from edgetrain.sdk.run_inputs import compose
+        from edgetrain.sdk.starting import complete_input
+        from edgetrain.stores.starting import start_or_resume
+
+        session = self._session
+        wanted = compose(
+            None if task is None else typed_task(task), options, run_input, metric=self._first_metric(task)
+        )
+        federation = session.federation_for(wanted.task)
+        check_changes(federation, wanted.task, wanted.input, session.reporter.note)
+        complete = complete_input(federation, wanted, lambda: session.task(wanted.task))
+        return Run(session, start_or_resume(federation, complete), wanted.task)
+
+    def run(self, run_id: str) -> Run:
+        """Return a run that was started before, in any way."""
+        from edgetrain.sdk.runs import state_of
+        from edgetrain.stores.starting import StartedRun
+
+        row = state_of(self._session.federation, run_id).row
+        return Run(self._session, StartedRun(row.run_id, row.execution_arn))
+
+    def runs(self) -> "Sequence[RunSummary]":
+        """Return all runs, newest first."""
+        from edgetrain.sdk.runs import list_runs
+
+        return tuple(list_runs(self._session.federation))
+
+    def train(self, task: str | Path, **settings: Any) -> Training:
+        """Start a central training on all of a task's imported data, and return at once. A good enough model goes live.
+
+        Args:
+            task: The task's name or file.
+            **settings: Fields of a training's input (docs/central.md), such as `epochs`, `learning_rate` and `base_version`.
+
+        Raises:
+            InvalidRunInput: A setting is invalid.
+            NotDeployed: The deployment has no central training.
+        """
+        from edgetrain.sdk.own_tasks import prepare_job
+        from edgetrain.sdk.trainings import connect_trainings, start_training
+
+        session, typed = self._session, typed_task(task)
+        session.check_task(typed)
+        trainings = connect_trainings(session.connection)
+        name = prepare_job(lambda: session.federation, typed, session.reporter.note)
+        return Training(session, trainings, start_training(trainings, {**settings, "task": name}))
+
+    def detect(
+        self, image: Any, task: str = "objects", *, min_score: float | None = None, max_detections: int | None = None
+    ) -> "Sequence[DetectedDocument]":
+        """Return the objects that a task's live version finds in an image, best first.
+
+        This calls the endpoint with your AWS permissions, so it needs no user of the API, and the image is not stored.
+
+        Args:
+            image: A JPEG or PNG file, its bytes, a Pillow image, or an array uint8 [height, width, 3].
+            task: A task with an endpoint.
+            min_score: The lowest score to report, from 0 to 1. Default: the version's.
+            max_detections: The most objects to report.
+
+        Raises:
+            NotDeployed: The task has no endpoint.
+            PictureInvalid: The image cannot be read.
+        """
+        from edgetrain.sdk.endpoint_detections import detect_at_endpoint
+        from edgetrain.sdk.public.detection import file_of
+
+        if task not in self._session.federation.outputs.endpoints:
+            raise NotDeployed(f"task {task!r} has no endpoint in this cloud: deploy with `-c serve={task}`")
+        return detect_at_endpoint(self._session, task, file_of(image), min_score, max_detections)
+
+    def _first_metric(self, task: object) -> str | None:
+        known = self._session.imported.get(task) if isinstance(task, str) else None
+        return None if known is None else known.metrics[0]

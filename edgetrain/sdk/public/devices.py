@@ -1,0 +1,69 @@
+"""`Deployment.devices`: the fleet, and the devices and browsers that train."""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.device_documents import (
+        ClientsDocument,
+        DevicesDocument,
+        EnrolmentDocument,
+        RestoredDocument,
+        RevokedDocument,
+    )
+    from edgetrain.sdk.session import Session
+    from edgetrain.stores.devices import DeviceStore
+    from edgetrain.stores.tickets import TicketStore
+
+
+class Devices:
+    """Enrolled devices (docs/devices.md). `Deployment.models.rollout` chooses the version that they run."""
+
+    def __init__(self, session: "Session") -> None:
+        self._session = session
+
+    def enrol(self, name: str) -> "EnrolmentDocument":
+        """Return the `code` with which one device can enrol under this name within an hour, and the `api`."""
+        from edgetrain.sdk import devices
+        from edgetrain.sdk.outputs import read_outputs
+        from edgetrain.sdk.publisher import connect_publisher
+
+        publisher, fleet = connect_publisher(self._session.connection)
+        api = read_outputs(self._session.connection).get("ApiUrl")
+        return devices.enrol(fleet, publisher, name, api, datetime.now(UTC))
+
+    def list(self) -> "DevicesDocument":
+        """Return the `devices` with their model versions and their last reports."""
+        from edgetrain.sdk import devices
+
+        return devices.list_devices(self._fleet())
+
+    def revoke(self, device: str) -> "RevokedDocument":
+        """Refuse a device, by its name or id, from the next minute on."""
+        from edgetrain.sdk import devices
+
+        return devices.revoke(self._fleet(), device, datetime.now(UTC))
+
+    def clients(self, task: str | None = None) -> "ClientsDocument":
+        """Return the devices and browsers that have asked for work, with the counts of their updates."""
+        from edgetrain.sdk import participants
+
+        return participants.list_clients(*self._registry(task))
+
+    def restore(self, client: str, task: str | None = None) -> "RestoredDocument":
+        """Lift the suspension of a client whose updates were refused too often."""
+        from edgetrain.sdk import participants
+
+        return participants.restore(*self._registry(task), client)
+
+    def _fleet(self) -> "DeviceStore":
+        from edgetrain.sdk.publisher import connect_publisher
+
+        return connect_publisher(self._session.connection)[1]
+
+    def _registry(self, task: str | None) -> "tuple[TicketStore, DeviceStore, Sequence[str]]":
+        from edgetrain.stores.trained_tasks import trained_tasks
+
+        federation = self._session.federation_for(task)
+        return federation.tickets, self._fleet(), [task] if task else trained_tasks(federation.models)

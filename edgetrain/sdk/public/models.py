@@ -1,0 +1,146 @@
+"""`Deployment.models`: published model versions."""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
+
+from edgetrain import keys
+from edgetrain.errors import DataInvalid, NotDeployed, UsageError
+from edgetrain.text.paths import from_home
+
+if TYPE_CHECKING:
+    from edgetrain.contracts import Manifest
+    from edgetrain.sdk.device_documents import RolloutDocument
+    from edgetrain.sdk.model_documents import DownloadDocument, ModelVersion, PromoteDocument, VerifyDocument
+    from edgetrain.sdk.rollouts import Rollouts
+    from edgetrain.sdk.session import Session
+
+
+class Models:
+    """The published versions of all tasks. `task` is a task's name or file, and `version` is by default the newest."""
+
+    def __init__(self, session: "Session") -> None:
+        self._session = session
+
+    def list(self, task: str | Path | None = None) -> "Sequence[ModelVersion]":
+        """Return the versions of one task or of all, newest first."""
+        from edgetrain.sdk.model_documents import ModelVersion
+        from edgetrain.sdk.models import list_models
+
+        name = None if task is None else self._session.name_of(task)
+        return tuple(map(ModelVersion.of, list_models(self._session.federation, name)))
+
+    def show(self, task: str | Path, version: int | None = None) -> "ModelVersion":
+        """Return a version's metrics, origin and files."""
+        from edgetrain.sdk.model_documents import ModelVersion
+
+        return ModelVersion.of(self._find(task, version))
+
+    def download(
+        self,
+        task: str | Path,
+        folder: str | Path | None = None,
+        *,
+        version: int | None = None,
+        format: Literal["files", "keras", "onnx"] = "files",  # noqa: A002 (as the command's option)
+    ) -> "DownloadDocument":
+        """Download a version's files into a folder, by default `models/TASK/VERSION`, and check them against its manifest.
+
+        The formats `keras` and `onnx` add `model.keras` or `model.onnx`, for which the task has to be known here.
+        """
+        from edgetrain.sdk.model_documents import DownloadDocument
+        from edgetrain.sdk.models import download_model
+
+        if format not in ("files", "keras", "onnx"):
+            raise UsageError(
+                f'format is {format!r}: expected files, keras or onnx, as in download("digits", format="onnx")'
+            )
+        manifest = self._find(task, version)
+        place = Path("models", manifest.task, str(manifest.version)) if folder is None else from_home(folder)
+        download_model(self._session.federation, manifest, place)
+        if format == "onnx" or (
+            format == "keras" and not (place / "model.keras").is_file()
+        ):  # a training job publishes it
+            self._export(task, place / f"model.{format}")
+        return DownloadDocument(
+            task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=manifest.files
+        )
+
+    def verify(self, task: str | Path, version: int | None = None) -> "VerifyDocument":
+        """Compare a version's stored files with its manifest. The result is `intact` if all are equal."""
+        from edgetrain.sdk.model_documents import VerifyDocument
+        from edgetrain.sdk.models import verify_model
+
+        manifest = self._find(task, version)
+        files = verify_model(self._session.federation, manifest)
+        return VerifyDocument(
+            task=manifest.task, version=manifest.version, intact=all(file.intact for file in files), files=files
+        )
+
+    def promote(self, task: str | Path, version: int | None = None, *, force: bool = False) -> "PromoteDocument":
+        """Deploy a version to the task's endpoint, and wait until it is live. A detector worse than a constant box needs `force`."""
+        from edgetrain.detection.baselines import worse_than_constant
+        from edgetrain.sdk import serving
+        from edgetrain.sdk.model_documents import PromoteDocument
+        from edgetrain.stores.promotions import Promotions
+
+        session, manifest = self._session, self._find(task, version)
+        if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
+            raise UsageError(f"version {manifest.version} is not deployed without --force: {worse}")
+        outputs, client = session.federation.outputs, session.connection.client
+        endpoint = outputs.endpoints.get(manifest.task)
+        if endpoint is None:
+            raise NotDeployed(
+                f"task {manifest.task!r} has no endpoint in this cloud: deploy with `-c serve={manifest.task}`"
+            )
+        promotions = Promotions(s3=client("s3"), bucket=outputs.models_bucket, sagemaker=client("sagemaker"))
+        models = session.federation.models
+        done = serving.promote(promotions, endpoint, manifest, models, session.poll_interval, session.reporter.note)
+        return PromoteDocument(
+            task=manifest.task, version=done.version, previous_version=done.previous, endpoint=endpoint
+        )
+
+    def rollout(self, task: str | Path, version: int, *, percent: int = 100) -> "RolloutDocument":
+        """Let `percent` of the devices run a version. The roll-out halts if it fails on too many of them."""
+        if not isinstance(percent, int) or not 1 <= percent <= 100:
+            raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
+        # Sign only verified files.
+        if wrong := [file.key for file in self.verify(task, version).files if not file.intact]:
+            raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
+        return self._rollouts().roll_out(self._find(task, version), percent)
+
+    def rollback(self, task: str | Path) -> "RolloutDocument":
+        """Return all devices to the version before the last roll-out."""
+        name = self._session.name_of(task)
+        return self._rollouts().roll_back(name)
+
+    def _find(self, task: str | Path, version: int | None) -> "Manifest":
+        from edgetrain.sdk.models import find_model
+
+        if version is not None and (not isinstance(version, int) or version < 1):
+            raise UsageError(f"version is {version!r}: expected a whole number from 1, such as version=2")
+        return find_model(self._session.federation, self._session.name_of(task), version)
+
+    def _rollouts(self) -> "Rollouts":
+        from edgetrain.sdk.publisher import connect_publisher
+        from edgetrain.sdk.rollouts import Rollouts
+
+        publisher, devices = connect_publisher(self._session.connection)
+        return Rollouts(devices, self._session.federation.models, publisher, partial(datetime.now, UTC))
+
+    def _export(self, task: str | Path, path: Path) -> None:
+        """Write the downloaded version in the folder of `path` as a `.keras` or `.onnx` file."""
+        from edgetrain.contracts import TaskSpec
+        from edgetrain.federated.weights import decode
+        from edgetrain.sdk.session import typed_task
+        from edgetrain.tasks.silence import quiet
+
+        known = self._session.task(typed_task(task))
+        with quiet():
+            from edgetrain.tasks.keras_files import save_keras, save_onnx
+
+        spec = TaskSpec.model_validate_json(path.with_name(keys.SPEC_FILE).read_bytes())
+        save = save_keras if path.suffix == ".keras" else save_onnx
+        save(known, spec, decode(path.with_name(keys.WEIGHTS_FILE).read_bytes()), path)

@@ -1,0 +1,113 @@
+"""The result of a run, simulated or deployed."""
+
+import csv
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import ExtraMissing, UsageError
+from edgetrain.sdk.run_documents import RunDocument
+from edgetrain.support.installation import extra_command
+from edgetrain.support.random_state import random_state_kept
+from edgetrain.tasks.base import Task
+from edgetrain.text.paths import from_home
+
+if TYPE_CHECKING:
+    import keras
+    from matplotlib.figure import Figure
+
+
+class Result:
+    """A finished run. `simulate` and `Run.wait` return it.
+
+    Attributes:
+        run: Everything that `edgetrain runs show --json` prints: the input, each round with its updates, and the published model.
+        weights: The final model's weights by name.
+    """
+
+    def __init__(
+        self,
+        run: RunDocument,
+        weights: Mapping[str, npt.NDArray[np.float32]],
+        spec: TaskSpec,
+        task: Callable[[], Task],
+        report: Callable[[], str],
+    ) -> None:
+        self.run, self.weights = run, weights
+        self._spec, self._task, self._report = spec, task, report
+
+    def __repr__(self) -> str:
+        metrics = ", ".join(f"{name} {value:.4g}" for name, value in self.run.rounds[-1].metrics.items())
+        return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds: {metrics}>"
+
+    @property
+    def history(self) -> dict[str, npt.NDArray[np.float64]]:
+        """Each metric of the test set, the clients' `train_loss` and the `seconds`, as arrays by round."""
+        rounds = self.run.rounds
+        metrics = {name: np.array([round_.metrics[name] for round_ in rounds]) for name in rounds[-1].metrics}
+        losses = [np.nan if round_.train_loss is None else round_.train_loss for round_ in rounds]
+        return {**metrics, "train_loss": np.array(losses), "seconds": np.array([round_.seconds for round_ in rounds])}
+
+    @cached_property
+    def report(self) -> str:
+        """The run's report, a complete HTML page."""
+        return self._report()
+
+    def keras_model(self, model: Any = None) -> "keras.Model":
+        """Return a new Keras model with the final weights. The model that you passed in is not changed.
+
+        Args:
+            model: The task's Keras model or its file, if this program did not import the task and it is not installed.
+
+        Raises:
+            TaskNotFound: The task is unknown here.
+            UsageError: Its model is not the one that was trained.
+        """
+        from edgetrain.sdk.arguments import task_named
+        from edgetrain.tasks.silence import quiet
+
+        task = self._task() if model is None else task_named(model, self._spec)
+        with quiet(), random_state_kept():
+            from edgetrain.tasks.keras_files import keras_model
+
+            return keras_model(task, self._spec, self.weights)
+
+    def plot(self, path: str | Path | None = None) -> "Figure":
+        """Draw the task's first metric and the losses by round. A notebook shows the returned figure.
+
+        Args:
+            path: A file to save it to, such as `rounds.png` or `rounds.svg`.
+
+        Raises:
+            ExtraMissing: Matplotlib is not installed.
+            UsageError: The file cannot be written.
+        """
+        try:
+            from edgetrain.sdk.history_plot import history_figure
+        except ModuleNotFoundError as error:
+            raise ExtraMissing(
+                f"a plot needs {error.name}, which is not installed: {extra_command('plots')}"
+            ) from error
+        figure = history_figure(self.history, self._spec.metrics, self.run.run_id)
+        try:
+            if path is not None:
+                figure.savefig(from_home(path), dpi=150)
+        except (OSError, ValueError) as error:
+            raise UsageError(
+                f'{path} cannot be written ({error}): expected a file such as plot("rounds.png")'
+            ) from error
+        return figure
+
+    def save_history(self, path: str | Path) -> None:
+        """Write `history` as CSV, with one line for each round."""
+        history = self.history
+        with from_home(path).open("w", newline="", encoding="utf-8") as file:
+            table = csv.writer(file)
+            table.writerow(["round", *history])
+            for round_, *values in zip(self.run.rounds, *history.values(), strict=True):
+                table.writerow([round_.round, *("" if np.isnan(value) else float(value) for value in values)])

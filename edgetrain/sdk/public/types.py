@@ -1,0 +1,28 @@
+"""The types of arguments that several functions of the API take."""
+
+from collections.abc import Callable, Mapping, Sequence
+from os import PathLike
+from typing import Any, Protocol, TypeAlias
+
+from edgetrain.datasets.sources import ClientSource
+from edgetrain.sdk.data import Split
+from edgetrain.sdk.data_options import DataOptions
+from edgetrain.tasks.base import Task
+
+
+class Frame(Protocol):
+    """A DataFrame of pandas."""
+
+    @property
+    def columns(self) -> Any: ...
+
+    @property
+    def iloc(self) -> Any: ...
+
+
+#: A Keras model is callable, too.
+TaskLike: TypeAlias = str | PathLike[str] | Task | Callable[..., Any]
+TestLike: TypeAlias = tuple[Any, Any] | Frame
+DataLike: TypeAlias = (
+    Mapping[Any, TestLike] | Sequence[TestLike] | TestLike | str | PathLike[str] | DataOptions | ClientSource | Split
+)

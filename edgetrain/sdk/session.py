@@ -1,0 +1,92 @@
+"""What the parts of a `Deployment` share: its connection, which is made on first use, and the tasks that it has imported."""
+
+import os
+from collections.abc import Callable
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from edgetrain.errors import TaskNotFound, UsageError
+from edgetrain.sdk.clouds import poll_interval
+from edgetrain.sdk.reporter import Reporter
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.connection import Connection
+    from edgetrain.sdk.federation import Federation
+    from edgetrain.tasks.base import Task
+
+
+def typed_task(task: object) -> str:
+    """Return a task's name or file as it would be typed. A path is always a file.
+
+    Raises:
+        UsageError: it is neither.
+    """
+    if isinstance(task, os.PathLike):
+        return os.path.join(".", task)  # noqa: PTH118 (Path would drop the dot)
+    if not isinstance(task, str):
+        raise UsageError(
+            f"the task is {type(task).__name__}: expected its name or file. Import a Keras model first, as in "
+            'deployment.import_data(keras_model, name="mine", data=parts), and then use "mine"'
+        )
+    return task
+
+
+class Session:
+    """A connection to a cloud, and where its notes go."""
+
+    def __init__(self, connect: "Callable[[], Connection]", reporter: Reporter) -> None:
+        self._connect, self.reporter = connect, reporter
+        self.imported: dict[str, Task] = {}
+
+    @cached_property
+    def connection(self) -> "Connection":
+        return self._connect()
+
+    @cached_property
+    def federation(self) -> "Federation":
+        from edgetrain.sdk.federation import connect
+
+        return connect(self.connection)
+
+    @property
+    def poll_interval(self) -> float:
+        return poll_interval(self.connection.is_local)
+
+    def federation_for(self, task: str | None) -> "Federation":
+        """Return the federation, after checking a task's name or file.
+
+        Raises:
+            CloudNotRunning, NotDeployed, TaskNotFound: the cloud, the application or the task is missing.
+        """
+        federation = self.federation
+        if task is not None:
+            self.check_task(task)
+        return federation
+
+    def check_task(self, task: str) -> None:
+        """Raise `TaskNotFound` if a task is neither installed here nor known to the deployment."""
+        from edgetrain.sdk.task_names import check_deployed, is_installed
+
+        if not is_installed(task):
+            check_deployed(self.federation.models, task)
+
+    def name_of(self, task: str | Path) -> str:
+        """Return the name in the deployment of a task that exists, given by its name or file."""
+        from edgetrain.tasks.registry import name_of
+
+        self.federation_for(typed_task(task))
+        return name_of(typed_task(task))
+
+    def task(self, typed: str) -> "Task":
+        """Return a task with its Keras model, by its name or file.
+
+        Raises:
+            TaskNotFound: only the deployment knows it.
+        """
+        from edgetrain.tasks.registry import get_task
+
+        try:
+            return self.imported.get(typed) or get_task(typed)
+        except TaskNotFound as error:
+            raise TaskNotFound(f"{error}; for a task of your own, give its file or its Keras model") from error

@@ -1,0 +1,35 @@
+"""The bucket of runs in a simulation that keeps nothing: its folder does not grow with the rounds."""
+
+from pathlib import Path
+
+from edgetrain import keys
+from edgetrain.stores.base import StoredObject
+from edgetrain.stores.folder import FolderStore
+
+
+class TidyFolder(FolderStore):
+    """Deletes the tensors that no later round reads. The records of finished rounds move to memory, for the result and its report."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__(folder)
+        self._records: dict[str, tuple[bytes, StoredObject | None]] = {}
+
+    def get(self, key: str, *, version_id: str | None = None) -> bytes:
+        """See `ObjectStore`."""
+        return self._records[key][0] if key in self._records else super().get(key, version_id=version_id)
+
+    def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
+        """See `ObjectStore`."""
+        return self._records[key][1] if key in self._records else super().find(key, version_id=version_id)
+
+    def after_round(self, run_id: str, number: int) -> None:
+        """Free the disk of this round's updates and sums, and of the previous round."""
+        for key in (keys.update(run_id, number, "any"), keys.partial_sum(run_id, number, 0)):
+            self.forget(key.rpartition("/")[0] + "/")
+        (self._folder / keys.global_model(run_id, number - 1)).unlink()
+        if number > 1:
+            earlier = keys.closed_round(run_id, number - 1).rpartition("/")[0] + "/"
+            self._records |= {
+                key: (self.get(key), self.find(key)) for key in self.keys(earlier) if key.endswith(".json")
+            }
+            self.forget(earlier)

@@ -1,0 +1,32 @@
+"""Describe an option once, for Python and for the command line: as `Annotated[TYPE, Option(...)]`."""
+
+from dataclasses import dataclass
+from typing import get_args
+
+
+@dataclass(frozen=True)
+class Option:
+    """An option's help, and how it is typed.
+
+    `panel` is its group in the help, and `default` what applies without it. `flags` are its names on the command line, unless that is the
+    Python name with hyphens. `field` is its dotted place in a run's input, unless that is the Python name. A share may be typed as `20%`.
+    """
+
+    panel: str
+    help: str
+    default: str | None = None
+    flags: tuple[str, ...] = ()
+    metavar: str | None = None
+    field: str | None = None
+    least: int | None = None
+    is_share: bool = False
+
+
+def option_of(annotation: object) -> Option | None:
+    """Return the `Option` in an annotation, or None if it has none."""
+    return next((part for part in get_args(annotation) if isinstance(part, Option)), None)
+
+
+def flag(name: str) -> str:
+    """Return an option as it is typed: `--test-share` for `test_share`."""
+    return f"--{name.replace('_', '-')}"

@@ -1,0 +1,23 @@
+#!/bin/sh
+# The commands of docs/tutorials/first_federation.md. Written by `python -m tools.examples`.
+set -ex
+cd "$(dirname "$0")"
+edgetrain up --detach --no-web
+edgetrain data import --task digits --clients 20 --alpha 0.3
+edgetrain federate --task digits --rounds 8 --run-id first
+edgetrain runs show first
+(eval "$(edgetrain env)"; python look.py)
+edgetrain federate --task digits --rounds 8 --run-id survivor --detach
+edgetrain runs follow survivor | grep -m 1 "^round 1/"
+kill -9 "$(edgetrain status --json | python -c 'import json, sys; print(json.load(sys.stdin)["pid"])')"
+edgetrain up --detach --no-web
+edgetrain runs resume survivor
+for run in first survivor; do edgetrain runs show $run --json | python -c 'import json, sys; print(json.load(sys.stdin)["rounds"][-1]["next_global_sha256"])'; done
+edgetrain verify survivor
+edgetrain report survivor --out report.html
+edgetrain federate --task digits --rounds 8 --run-id momentum --strategy fedavgm
+edgetrain report first momentum --out compared.html
+edgetrain models list
+edgetrain models download digits --version 1 --out model
+python classify.py
+edgetrain down

@@ -1,0 +1,15 @@
+"""Train a Keras model in the stack of app.py (docs/construct.md)."""
+
+import keras
+from sklearn.datasets import load_digits
+
+import edgetrain
+
+x, y = load_digits(return_X_y=True)
+keras.utils.set_random_seed(0)
+model = keras.Sequential([keras.Input((64,)), keras.layers.Dense(32, "relu"), keras.layers.Dense(10)])
+
+deployment = edgetrain.connect(stack="Shop")
+deployment.import_data(model, name="mine", data=edgetrain.partition(x / 16, y, clients=3, method="iid"))
+result = deployment.federate("mine", rounds=3, epochs=5).wait()
+print(f"accuracy {result.history['accuracy'][-1]:.2f}")

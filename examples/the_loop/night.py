@@ -1,0 +1,17 @@
+"""Generate the pictures of one night in night/, and their correct boxes in right/, named by the pictures' SHA-256."""
+
+import hashlib
+import json
+import sys
+from pathlib import Path
+
+import edgetrain
+
+pictures, right = Path("night"), Path("right")
+for folder in (pictures, right):
+    folder.mkdir()
+for number in range(int(sys.argv[1])):
+    picture, digits = edgetrain.generate_scene(seed=11, number=number, night=True)
+    (pictures / f"{number:03d}.jpg").write_bytes(picture)
+    boxes = [[d.label, d.xmin, d.ymin, d.xmax, d.ymax] for d in digits]
+    (right / f"{hashlib.sha256(picture).hexdigest()}.json").write_text(json.dumps(boxes))

@@ -1,0 +1,60 @@
+"""One table of options for `simulate`, `federate` and `plan`."""
+
+import numpy as np
+import pytest
+import typer
+
+from edgetrain.cli.app import app
+from edgetrain.contracts import ClientSettings, RunInput
+from edgetrain.errors import InvalidRunInput
+from edgetrain.federated.run_options import FLAGS, RunOptions
+from edgetrain.sdk.run_inputs import compose, overridden
+
+
+def test_every_field_of_the_input_is_a_keyword():
+    assert RunInput.model_fields.keys() - RunOptions.__annotations__.keys() == {"task"}
+
+
+@pytest.mark.parametrize("name", ["simulate", "federate", "plan"])
+def test_a_command_has_every_option(name):
+    flags = {flag for parameter in typer.main.get_command(app).commands[name].params for flag in parameter.opts}
+    assert {*FLAGS.values(), "--update-norm", "--input", "--task"} <= flags
+
+
+def test_options_are_added_to_whole_fields_in_any_order():
+    options = {
+        "epochs": np.int64(2),
+        "client": ClientSettings(shuffle=False),
+        "weighting": "uniform",
+        "strategy": {"name": "fedadam"},
+    }
+    assert compose("digits", options, {"seed": 7, "rounds": 1}).input == {
+        "task": "digits",
+        "seed": 7,
+        "rounds": 1,
+        "client": {"shuffle": False, "epochs": 2},
+        "strategy": {"name": "fedadam", "weighting": "uniform"},
+    }
+
+
+def test_the_command_simulate_overrides_a_file_as_federate_does():
+    document = {
+        "seed": 7,
+        "strategy": {"name": "fedavg", "weighting": "uniform"},
+        "client": {"epochs": 3, "shuffle": False},
+    }
+    options = {"strategy": "fedavgm", "epochs": 2}
+    assert compose("digits", overridden(document, options)).input == compose("digits", options, document).input
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ({"round": 3}, "round is not an option of a run: did you mean rounds="),
+        ({"npz": "dir"}, r"expected data=edgetrain.DataOptions\(npz="),
+        ({"initial_seed": 1, "base_version": 1}, "initial_seed and base_version: expected one of them"),
+    ],
+)
+def test_a_wrong_option_is_named(options, words):
+    with pytest.raises(InvalidRunInput, match=words):
+        compose("digits", options)
