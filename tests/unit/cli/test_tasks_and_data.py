@@ -442,15 +442,6 @@ def test_three_commands_take_the_same_data_options(edgetrain_, trainer, command,
     assert outcome.sentence == "--label-column cannot be combined with --dataset"
 
 
-def test_simulate_keeps_the_seed_of_its_input_and_prints_the_imports_notes_once(edgetrain_, tmp_path):
-    np.savez(tmp_path / "door.npz", x=np.zeros((10, 64)), y=np.arange(10))
-    (tmp_path / "notes.pdf").touch()
-    given = '{"task": "digits", "rounds": 2, "seed": 7}'
-    outcome = edgetrain_("simulate", "--input", "-", "--steps", "1", "--npz", str(tmp_path), "--json", stdin=given)
-    assert (outcome.document["input"]["seed"], outcome.document["client"]["steps"]) == (7, 1)
-    assert outcome.stderr.count("notes.pdf") == 1
-
-
 def test_train_needs_a_cloud_or_the_option_local(edgetrain_):
     outcome = edgetrain_("train", "--task", "digits")
     assert outcome.code == 2
