@@ -6,23 +6,14 @@ from edgetrain import keys, limits
 from edgetrain.cdk.access import Access, Objects, Rows
 from edgetrain.cdk.rounds import CHECK_INS, GLOBALS, OPEN_ROUNDS, PROGRAMS, SEALS, TICKETS, UPDATES
 from stacks.devices import SPENDS
-from stacks.routes import GET, POST, RouteSpec
-
-#: Everybody who may send feedback may also train.
-CONTRIBUTORS: Final = ("contribute", "admin")
+from stacks.routes import RouteSpec
 
 CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
     "ListTasks": RouteSpec(
-        method=GET,
-        path="/tasks",
         access=Access(models=Objects(reads=(PROGRAMS,))),
-        scopes=CONTRIBUTORS,
     ),
     # Its role must be allowed to read the objects of the URLs that it signs.
     "GetNextTask": RouteSpec(
-        method=GET,
-        path="/tasks/next",
-        device_path="/device/tasks/next",
         access=Access(
             models=Objects(reads=(PROGRAMS,)),
             runs=Objects(reads=(GLOBALS,), tells_missing=False),
@@ -32,25 +23,17 @@ CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
                 Rows(actions=("PutItem", "Query"), partitions=(keys.ledger_person("*"),)),
             ),
         ),
-        scopes=CONTRIBUTORS,
         rate=limits.CONTRIBUTION_RATE,
         burst=limits.CONTRIBUTION_BURST,
         answers_rounds=True,
     ),
     "AddHeartbeat": RouteSpec(
-        method=POST,
-        path="/rounds/{id}/heartbeat",
-        device_path="/device/rounds/{id}/heartbeat",
         access=Access(ledger=(Rows(actions=("GetItem",), partitions=(OPEN_ROUNDS, TICKETS)),)),
-        scopes=CONTRIBUTORS,
         rate=limits.CONTRIBUTION_RATE,
         burst=limits.CONTRIBUTION_BURST,
         answers_rounds=True,
     ),
     "AddUpdate": RouteSpec(
-        method=POST,
-        path="/rounds/{id}/updates",
-        device_path="/device/rounds/{id}/updates",
         access=Access(
             models=Objects(reads=(PROGRAMS,)),
             runs=Objects(reads=(UPDATES,), reads_versions=(UPDATES,), writes=(UPDATES,)),
@@ -61,7 +44,6 @@ CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
                 SPENDS,
             ),
         ),
-        scopes=CONTRIBUTORS,
         rate=limits.CONTRIBUTION_RATE,
         burst=limits.CONTRIBUTION_BURST,
         answers_rounds=True,

@@ -14,7 +14,7 @@ from edgetrain.cdk.access import Access, Objects, Rows
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.targets import Target
-from stacks.routes import DETECT_MB, GET, POST, SMALL_MB, RouteSpec
+from stacks.routes import DETECT_MB, SMALL_MB, RouteSpec
 
 #: The authoriser is not a route.
 AUTHORISER: Final = "AuthoriseDevice"
@@ -27,30 +27,21 @@ LABELS: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.D
 
 DEVICE_ROUTES: Final[dict[str, RouteSpec]] = {
     "EnrolDevice": RouteSpec(
-        method=POST,
-        path="/device/enrolment",
         access=Access(
             ledger=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.LEDGER_ENROLMENTS, keys.LEDGER_DEVICES)),)
         ),
-        scopes=(),
         rate=limits.ENROLMENT_RATE,
         burst=limits.ENROLMENT_BURST,
         checks_signatures=True,
     ),
     "GetDeviceModel": RouteSpec(
-        method=GET,
-        path="/device/models/{task}",
         access=Access(
             models=Objects(reads=(VERSIONS,)), ledger=(Rows(actions=("GetItem",), partitions=(keys.LEDGER_ROLLOUTS,)),)
         ),
-        scopes=(),
-        for_devices=True,
         rate=limits.DEVICE_RATE,
         burst=limits.DEVICE_BURST,
     ),
     "AddDeviceReport": RouteSpec(
-        method=POST,
-        path="/device/reports",
         access=Access(
             ledger=(
                 Rows(actions=("GetItem", "PutItem"), partitions=(keys.LEDGER_ROLLOUTS,)),
@@ -59,21 +50,15 @@ DEVICE_ROUTES: Final[dict[str, RouteSpec]] = {
                 Rows(actions=("PutItem", "Query"), partitions=(keys.ledger_failures("*", "*"),)),
             )
         ),
-        scopes=(),
-        for_devices=True,
         rate=limits.DEVICE_RATE,
         burst=limits.DEVICE_BURST,
     ),
     "AddDeviceFeedback": RouteSpec(
-        method=POST,
-        path="/device/feedback",
         access=Access(
             data=Objects(reads=(FEEDBACK,), writes=(FEEDBACK,)),
             models=Objects(reads=LABELS),
             ledger=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.ledger_feedback("*"),)), SPENDS),
         ),
-        scopes=(),
-        for_devices=True,
         rate=limits.DEVICE_RATE,
         burst=limits.DEVICE_BURST,
         memory_mb=DETECT_MB,

@@ -8,11 +8,14 @@ from pathlib import Path
 from typing import Any, Final, Literal, Self, get_args
 
 from aws_cdk import ArnFormat, CfnOutput, Duration, Stack
+from aws_cdk import aws_apigatewayv2 as apigateway
 from aws_cdk import aws_kms as kms
 from aws_cdk import aws_lambda as lambda_
 from constructs import Construct, Node
 
 from edgetrain import keys, limits
+from edgetrain.api.routes import BY_DEVICE, ApiRoute
+from edgetrain.api.routes import ROUTES as API_ROUTES
 from edgetrain.cdk.access import Access, Objects, Rows
 from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
@@ -32,7 +35,7 @@ from stacks.identity import Identity
 from stacks.inference import Inference
 from stacks.project import LAMBDAS
 from stacks.references import output_of, weak
-from stacks.routes import DETECT_MB, GET, POST, RouteSpec
+from stacks.routes import DETECT_MB, RouteSpec
 
 KeepImages = Literal["day", "never"]
 KEEP_IMAGES: Final[tuple[KeepImages, ...]] = get_args(KeepImages)
@@ -57,13 +60,7 @@ RUN_RECORD: Final = keys.run_record("*")
 RUN_ROWS: Final = (keys.LEDGER_RUNS,)
 CLIENT_ROWS: Final = (keys.ledger_client("*", "*"),)
 TICKET_ROWS: Final = ("TICKETS#*",)
-#: The scopes that allow sending pictures for training.
-CONTRIBUTORS: Final = ("contribute", "admin")
-#: A person's token has the scope `contribute`: the functions check whether the person is a reviewer (edgetrain/api/callers.py).
-REVIEWERS: Final = ("contribute", "review", "admin")
 
-#: The name of a route's second path, which is for devices.
-BY_DEVICE: Final = "ByDevice"
 
 #: An origin in the form of browsers: without a path and a final slash. Without TLS it must be the user's own machine.
 ORIGIN: Final = re.compile(r"https://[a-z0-9.-]+(?::\d{1,5})?|http://(?:localhost|127\.0\.0\.1)(?::\d{1,5})?")
@@ -100,8 +97,6 @@ class EdgeSettings:
 #: Each route's function may read the part of the published versions that it returns. Listing them finds the newest.
 ROUTES: Final[dict[str, RouteSpec]] = {
     "DetectObjects": RouteSpec(
-        method=POST,
-        path="/detections",
         rate=limits.DETECTION_RATE,
         burst=limits.DETECTION_BURST,
         memory_mb=DETECT_MB,
@@ -110,49 +105,33 @@ ROUTES: Final[dict[str, RouteSpec]] = {
     ),
     # The picture is copied from those that expire. Its classes are those of a version.
     "SendFeedback": RouteSpec(
-        method=POST,
-        path="/feedback",
         access=Access(
             data=Objects(reads=(INCOMING, FEEDBACK), writes=(FEEDBACK,)),
             models=Objects(reads=(MANIFESTS, DETECTORS, TASKS)),
             ledger=(Rows(actions=("GetItem", "PutItem"), partitions=FEEDBACK_ROWS),),
         ),
-        scopes=CONTRIBUTORS,
         rate=limits.FEEDBACK_RATE,
         burst=limits.FEEDBACK_BURST,
         memory_mb=DETECT_MB,
         reads_pictures=True,
     ),
     "ListFeedback": RouteSpec(
-        method=GET,
-        path="/feedback/{task}",
         access=Access(ledger=(Rows(actions=("Query",), partitions=FEEDBACK_ROWS),)),
-        scopes=REVIEWERS,
     ),
     "GetFeedback": RouteSpec(
-        method=GET,
-        path="/feedback/{task}/{id}",
         access=Access(
             data=Objects(reads=(FEEDBACK,), tells_missing=False),
             ledger=(Rows(actions=("GetItem",), partitions=FEEDBACK_ROWS),),
         ),
-        scopes=REVIEWERS,
     ),
     "ReviewFeedback": RouteSpec(
-        method=POST,
-        path="/feedback/{task}/{id}/review",
         access=Access(ledger=(Rows(actions=("GetItem", "PutItem"), partitions=FEEDBACK_ROWS),)),
-        scopes=REVIEWERS,
     ),
     "ListRuns": RouteSpec(
-        method=GET,
-        path="/runs",
         access=Access(ledger=(Rows(actions=("GetItem", "Query"), partitions=RUN_ROWS),)),
         executions=("DescribeExecution",),
     ),
     "GetRun": RouteSpec(
-        method=GET,
-        path="/runs/{run}",
         access=Access(
             runs=Objects(reads=RECORDS),
             ledger=(
@@ -165,8 +144,6 @@ ROUTES: Final[dict[str, RouteSpec]] = {
     ),
     # All people who may watch runs have this scope; the functions only accept administrators (edgetrain/api/callers.py).
     "LaunchRun": RouteSpec(
-        method=POST,
-        path="/runs",
         access=Access(
             models=Objects(reads=(PROGRAM_POINTERS,), lists=(PROGRAMS,)),
             runs=Objects(reads=(RUN_RECORD,)),
@@ -177,33 +154,21 @@ ROUTES: Final[dict[str, RouteSpec]] = {
         burst=limits.RUN_BURST,
     ),
     "StopRun": RouteSpec(
-        method=POST,
-        path="/runs/{run}/stop",
         access=Access(ledger=(Rows(actions=("GetItem",), partitions=RUN_ROWS),)),
         executions=("DescribeExecution", "StopExecution"),
     ),
     "GetLabels": RouteSpec(
-        method=GET,
-        path="/labels/{task}",
         access=Access(models=Objects(reads=(DETECTORS, TASKS, SERVED), lists=(VERSIONS,))),
     ),
     "GetLatestModel": RouteSpec(
-        method=GET,
-        path="/models/{task}/latest",
         access=Access(models=Objects(reads=(MANIFESTS,), lists=(VERSIONS,))),
     ),
     "ListModelVersions": RouteSpec(
-        method=GET,
-        path="/models/{task}/versions",
         access=Access(models=Objects(reads=(MANIFESTS,), lists=(VERSIONS,))),
     ),
     # Its role must be allowed to read the objects of the URLs that it signs.
-    "DownloadModel": RouteSpec(
-        method=GET, path="/models/{task}/{version}/download", access=Access(models=Objects(reads=(VERSIONS,)))
-    ),
-    "GetOpenapi": RouteSpec(
-        method=GET, path="/openapi.json", scopes=(), rate=limits.OPENAPI_RATE, burst=limits.OPENAPI_BURST
-    ),
+    "DownloadModel": RouteSpec(access=Access(models=Objects(reads=(VERSIONS,)))),
+    "GetOpenapi": RouteSpec(rate=limits.OPENAPI_RATE, burst=limits.OPENAPI_BURST),
     **CONTRIBUTION_ROUTES,
     **DEVICE_ROUTES,
 }
@@ -270,12 +235,10 @@ class EdgeStack(Stack):
         )
         page = f"{site.url}/"
         client = WebClient(self, "WebClient", identity=identity, callback_urls=[page], logout_urls=[page])
-        routes = {route: _route(spec, functions[route].function) for route, spec in ROUTES.items()}
-        for route, spec in ROUTES.items():
-            if spec.device_path:
-                routes[f"{route}{BY_DEVICE}"] = replace(
-                    routes[route], path=spec.device_path, scopes=(), for_devices=True
-                )
+        routes = {}
+        for name in dict.fromkeys([*ROUTES, *API_ROUTES]):
+            served_by = name.removesuffix(BY_DEVICE)
+            routes[name] = _route(API_ROUTES[name], ROUTES[served_by], functions[served_by].function)
         authorizer = api.add_routes(
             routes,
             issuer=f"https://cognito-idp.{self.region}.amazonaws.com/{identity.pool.user_pool_id}",
@@ -351,15 +314,16 @@ def _layers_of(spec: RouteSpec, layers: Layers) -> tuple[lambda_.ILayerVersion, 
     return layers.with_extra if spec.reads_pictures else layers.plain
 
 
-def _route(spec: RouteSpec, function: lambda_.Function) -> Route:
+def _route(route: ApiRoute, spec: RouteSpec, function: lambda_.Function) -> Route:
+    method, path = route.key.split()
     return Route(
-        method=spec.method,
-        path=spec.path,
+        method=apigateway.HttpMethod[method],
+        path=path,
         function=function,
-        scopes=tuple(written(scope) for scope in spec.scopes),
+        scopes=tuple(written(scope) for scope in route.scopes),
         rate=spec.rate,
         burst=spec.burst,
-        for_devices=spec.for_devices,
+        for_devices=route.for_devices,
     )
 
 

@@ -1,22 +1,19 @@
 """`POST /detections`: store the picture, send it to the endpoint, and return the detections."""
 
-import re
 import uuid
 from typing import Final
 
-from edgetrain import keys, limits
-from edgetrain.api.http import NO_STORE, Request, Response, parameters, shown, whole_number
+from edgetrain import keys
+from edgetrain.api.http import NO_STORE, Request, Response, read_query, shown
 from edgetrain.api.ports import Endpoints, PictureStore
+from edgetrain.api.queries import DetectionQuery
 from edgetrain.api.sent_pictures import metadata_name, sent_picture
 from edgetrain.detection.pictures import JPEG, PNG, media_type, shrink
 from edgetrain.errors import RequestRefused
 from edgetrain.support.telemetry import Measures
 
-DEFAULT_TASK: Final = "objects"
 #: Media type -> file extension of the picture's key.
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
-#: A number in JSON's notation.
-NUMBER: Final = re.compile(r"-?[0-9]{1,20}(?:\.[0-9]{1,400})?(?:[eE][+-]?[0-9]{1,4})?", re.ASCII)
 PICTURE_ID: Final = "X-Picture-Id"
 MODEL_VERSION: Final = "X-Model-Version"
 
@@ -34,25 +31,19 @@ def detect_objects(
         PictureInvalid: the bytes are not an accepted picture.
         ServiceBusy: the picture cannot be stored, or the endpoint does not answer.
     """
-    query = parameters(request, "task", "min_score", "max_detections")
-    task = query.get("task", DEFAULT_TASK)
+    query = read_query(request, DetectionQuery)
+    task = query.task
     if task not in endpoints.tasks:
         raise RequestRefused(
             f"task {shown(task)} has no endpoint: expected one of {', '.join(sorted(endpoints.tasks))}",
             code="task_not_found",
         )
-    min_score = _share("min_score", query["min_score"]) if "min_score" in query else None
-    most = (
-        whole_number("max_detections", query["max_detections"], limits.MAX_DETECTIONS)
-        if "max_detections" in query
-        else None
-    )
     sent = sent_picture(request)
     small = shrink(sent.body)
     headers = {"Cache-Control": NO_STORE}
     if pictures is not None:
         headers[PICTURE_ID] = _keep(pictures, sent.body, sent.name)
-    answer = endpoints.detect(task, small.body, JPEG, min_score=min_score, max_detections=most)
+    answer = endpoints.detect(task, small.body, JPEG, min_score=query.min_score, max_detections=query.max_detections)
     measures.add("DetectObjectsBestScore", 100 * max((float(row[1]) for row in answer.rows), default=0.0), task=task)
     if answer.version is not None:
         headers[MODEL_VERSION] = answer.version
@@ -67,11 +58,3 @@ def _keep(pictures: PictureStore, body: bytes, name: str) -> str:
         keys.incoming_picture(picture_id, EXTENSIONS[kind]), body, content_type=kind, name=metadata_name(name)
     )
     return picture_id
-
-
-def _share(name: str, value: str) -> float:
-    if not NUMBER.fullmatch(value) or not 0 <= float(value) <= 1:
-        raise RequestRefused(
-            f"{name} is {shown(value)}: expected a number from 0 to 1, such as 0.35", code="parameter_invalid"
-        )
-    return float(value)

@@ -5,9 +5,10 @@ from datetime import datetime, timedelta
 
 from edgetrain import limits
 from edgetrain.api.catalogue import Catalogue, checked_version
-from edgetrain.api.http import NO_STORE, Request, Response, parameters, shown
+from edgetrain.api.http import NO_STORE, Request, Response, read_query, shown
 from edgetrain.api.messages import Download, FileDownload
 from edgetrain.api.ports import VersionStore
+from edgetrain.api.queries import DownloadQuery
 from edgetrain.errors import RequestRefused
 
 
@@ -19,15 +20,13 @@ def download_model(
     Raises:
         RequestRefused: there is no such task, version or file.
     """
-    query = parameters(request, "file")
+    file = read_query(request, DownloadQuery).file
     task, version = request.path["task"], checked_version(request.path["version"])
     files = catalogue.manifest(task, version).files
-    if "file" in query:
-        files = tuple(entry for entry in files if entry.name == query["file"])
+    if file is not None:
+        files = tuple(entry for entry in files if entry.name == file)
         if not files:
-            raise RequestRefused(
-                f"task {task}, version {version}, has no file {shown(query['file'])}", code="file_not_found"
-            )
+            raise RequestRefused(f"task {task}, version {version}, has no file {shown(file)}", code="file_not_found")
     expires_at = now() + timedelta(seconds=limits.DOWNLOAD_SECONDS)
     reply = Download(
         task=task,

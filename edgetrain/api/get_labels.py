@@ -3,8 +3,9 @@
 from collections.abc import Mapping
 
 from edgetrain.api.catalogue import Catalogue, checked_task, checked_version
-from edgetrain.api.http import REVALIDATE, Request, Response, parameters
+from edgetrain.api.http import REVALIDATE, Request, Response, read_query
 from edgetrain.api.messages import Labels
+from edgetrain.api.queries import LabelsQuery
 from edgetrain.contracts import DetectorSpec
 
 
@@ -16,9 +17,9 @@ def get_labels(catalogue: Catalogue, first_versions: Mapping[str, int | None], r
     Raises:
         RequestRefused: there is no such task, or the version does not exist or has no labels.
     """
-    query = parameters(request, "version")
+    named = read_query(request, LabelsQuery).version
     task = checked_task(request.path["task"])
-    version = checked_version(query["version"]) if "version" in query else catalogue.labelled(task, first_versions)
+    version = catalogue.labelled(task, first_versions) if named is None else checked_version(named)
     spec = None if version is None else catalogue.description(task, version)
     reply = Labels(
         task=task,

@@ -13,6 +13,7 @@ from edgetrain.api.catalogue import checked_task
 from edgetrain.api.contributions import Rounds, Sender, round_id, sender_of
 from edgetrain.api.http import NO_STORE, Request, Response, parameters, shown
 from edgetrain.api.ports import VersionStore
+from edgetrain.api.queries import BrowserWorkQuery
 from edgetrain.contracts import Availability, CheckIn, StoredFile, TaskFile, Ticket, TicketRow
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.invitations import is_invited, pause, ticket_id, waits_for
@@ -34,7 +35,7 @@ def get_next_task(rounds: Rounds, request: Request) -> Response:
     Raises:
         RequestRefused: a parameter is wrong, the client is suspended, or its owner has added too many browsers today.
     """
-    query = parameters(request, "task", "browser", "features", *Availability.model_fields)
+    query = parameters(request, *BrowserWorkQuery.model_fields)
     sender, task = sender_of(request), checked_task(query.get("task", ""))
     client, availability = _client(sender, query.get("browser")), _availability(query)
     features, now = _features(request, query), rounds.now()

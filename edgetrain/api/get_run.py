@@ -2,7 +2,8 @@
 
 from edgetrain import limits
 from edgetrain.api.callers import is_admin
-from edgetrain.api.http import NO_STORE, Request, Response, parameters, whole_number
+from edgetrain.api.http import NO_STORE, Request, Response, read_query
+from edgetrain.api.queries import RunQuery
 from edgetrain.api.run_messages import WatchedRun
 from edgetrain.api.runs import Runs
 from edgetrain.api.watched_rounds import WatchedRounds
@@ -14,8 +15,7 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     Raises:
         RequestRefused: there is no such run, or the parameter is wrong.
     """
-    query = parameters(request, "after")
-    after = whole_number("after", query["after"], limits.MAX_ROUNDS) if "after" in query else 0
+    after = read_query(request, RunQuery).after or 0
     state = runs.state(request.path["run"])
     row = state.row
     finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, row.rounds_done) + 1))

@@ -4,7 +4,8 @@ import re
 from codecs import BOM_UTF8
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeVar
+from functools import cache
+from typing import Any, Final, TypeVar, get_args
 from urllib.parse import parse_qsl
 
 from pydantic import ValidationError
@@ -18,6 +19,9 @@ Message = TypeVar("Message", bound=Contract)
 #: More parameters than any route has; the parser counts them before it splits the query.
 MAX_PARAMETERS: Final = 20
 WHOLE: Final = re.compile(r"[0-9]{1,9}", re.ASCII)
+#: A number in JSON's notation.
+NUMBER: Final = re.compile(r"-?[0-9]{1,20}(?:\.[0-9]{1,400})?(?:[eE][+-]?[0-9]{1,4})?", re.ASCII)
+NOT_OF_VALUES: Final = frozenset({"anyOf", "title", "description", "examples"})
 #: How much of an invalid value an error message shows.
 SHOWN_CHARACTERS: Final = 60
 
@@ -75,15 +79,52 @@ def parameters(request: Request, *known: str) -> dict[str, str]:
     return values
 
 
-def whole_number(name: str, value: str, most: int) -> int:
-    """Parse a parameter that is a whole number from 1 to `most`.
+def read_query(request: Request, kind: type[Message]) -> Message:
+    """Parse the query's parameters as a contract (`edgetrain.api.queries`).
 
     Raises:
-        RequestRefused: it is not.
+        RequestRefused: a parameter is unknown, occurs twice, or is invalid; the message says what is expected.
     """
-    if not WHOLE.fullmatch(value) or not 1 <= int(value) <= most:
-        raise _wrong(f"{name} is {shown(value)}: expected a whole number from 1 to {most}")
-    return int(value)
+    query = parameters(request, *kind.model_fields)
+    try:
+        return kind.model_validate({name: _typed(name, text, kind) for name, text in query.items()}, strict=True)
+    except ValidationError as error:
+        name = str(error.errors()[0]["loc"][0])
+        raise _wrong(
+            f"{name} is {shown(query[name])}: expected {_described(name, properties_of(kind)[name])}"
+        ) from error
+
+
+@cache
+def properties_of(kind: type[Contract]) -> dict[str, dict[str, Any]]:
+    """Return the schema of each field of a query, without null, which a query cannot express."""
+    return {
+        name: {
+            key: value
+            for key, value in (schema | schema.get("anyOf", [{}])[0]).items()
+            if key not in NOT_OF_VALUES and value is not None
+        }
+        for name, schema in kind.model_json_schema()["properties"].items()
+    }
+
+
+def _typed(name: str, text: str, kind: type[Contract]) -> str | float:
+    """Return a number if the field is one and the text has JSON's notation, and otherwise the text."""
+    annotation = kind.model_fields[name].annotation
+    types = (annotation, *get_args(annotation))
+    if int in types and WHOLE.fullmatch(text):
+        return int(text)
+    return float(text) if float in types and NUMBER.fullmatch(text) else text
+
+
+def _described(name: str, schema: Mapping[str, Any]) -> str:
+    if "enum" in schema:
+        return f"one of {', '.join(schema['enum'])}"
+    if "minimum" in schema:
+        return (
+            f"a {'whole ' if schema['type'] == 'integer' else ''}number from {schema['minimum']} to {schema['maximum']}"
+        )
+    return "the value of next from a previous page" if name == "next" else "a name of letters, digits, - and _"
 
 
 def read_body(request: Request, kind: type[Message]) -> Message:

@@ -5,7 +5,7 @@ from typing import Final, Protocol
 from edgetrain import limits
 from edgetrain.api.callers import check_admin
 from edgetrain.api.http import NO_STORE, Request, Response, check_size, parameters, shown
-from edgetrain.api.run_messages import LaunchedRun
+from edgetrain.api.run_messages import LaunchedRun, ResumeRequest
 from edgetrain.api.sent_pictures import json_object
 from edgetrain.errors import InvalidRunInput, RequestRefused, RunInputDiffers, RunNotFound, TaskNotFound
 from edgetrain.federated.input_checks import parse_input
@@ -34,7 +34,7 @@ def launch_run(access: Launched, request: Request) -> Response:
     check_size(request.body, limits.STATE_PAYLOAD_BYTES)
     run_input = json_object(request.body, EXPECTED)
     try:
-        if run_input.keys() == {"run_id"}:
+        if run_input.keys() == ResumeRequest.model_fields.keys():
             started = resume_run(access, str(run_input["run_id"]))
         else:
             check_trained(access.models, parse_input(run_input).task)

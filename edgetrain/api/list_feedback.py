@@ -2,15 +2,13 @@
 
 from typing import Final
 
-from edgetrain import limits
 from edgetrain.api.callers import check_reviewer
 from edgetrain.api.catalogue import checked_task
 from edgetrain.api.get_feedback import entry_of
-from edgetrain.api.http import NO_STORE, Request, Response, parameters, shown, whole_number
+from edgetrain.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.api.messages import FeedbackList
+from edgetrain.api.queries import FeedbackQuery
 from edgetrain.contracts import FeedbackStatus
-from edgetrain.errors import RequestRefused
-from edgetrain.keys import is_id
 from edgetrain.stores.feedback import FeedbackStore
 
 STATUSES: Final[dict[str, FeedbackStatus | None]] = {
@@ -30,18 +28,8 @@ def list_feedback(store: FeedbackStore, request: Request) -> Response:
         RequestRefused: the caller is not a reviewer, or a parameter is wrong.
     """
     check_reviewer(request)
-    query = parameters(request, "status", "limit", "next")
-    length = whole_number("limit", query.get("limit", str(limits.DEFAULT_FEEDBACK_PAGE)), limits.FEEDBACK_PAGE)
-    status, after = query.get("status", "pending"), query.get("next")
-    if status not in STATUSES:
-        raise RequestRefused(
-            f"status is {shown(status)}: expected one of {', '.join(STATUSES)}", code="parameter_invalid"
-        )
-    if after is not None and not is_id(after):
-        raise RequestRefused(
-            f"next is {shown(after)}: expected the value of next from a previous page", code="parameter_invalid"
-        )
+    query = read_query(request, FeedbackQuery)
     task = checked_task(request.path["task"])
-    page = store.page(task, STATUSES[status], length=length, after=after)
+    page = store.page(task, STATUSES[query.status], length=query.limit, after=query.next)
     reply = FeedbackList(task=task, feedback=tuple(map(entry_of, page.rows)), next=page.after)
     return Response(200, reply, {"Cache-Control": NO_STORE})

@@ -1,13 +1,10 @@
 """`GET /models/{task}/versions`: list the published versions in pages, newest first."""
 
-from edgetrain import limits
 from edgetrain.api.catalogue import Catalogue
-from edgetrain.api.http import REVALIDATE, Request, Response, parameters, whole_number
+from edgetrain.api.http import REVALIDATE, Request, Response, read_query
 from edgetrain.api.messages import Version, VersionFile, Versions
+from edgetrain.api.queries import VersionsQuery
 from edgetrain.contracts import Manifest
-
-#: `next` is a version; the following page has the versions below it.
-LARGEST = 10**9 - 1
 
 
 def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
@@ -16,16 +13,14 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
     Raises:
         RequestRefused: a parameter is wrong, or no version of the task was published.
     """
-    query = parameters(request, "limit", "next")
-    length = whole_number("limit", query.get("limit", str(limits.DEFAULT_VERSIONS_PAGE)), limits.VERSIONS_PAGE)
-    below = whole_number("next", query["next"], LARGEST) if "next" in query else LARGEST + 1
+    query = read_query(request, VersionsQuery)
     task = request.path["task"]
-    rest = [version for version in catalogue.versions(task) if version < below]
-    page = rest[:length]
+    rest = [version for version in catalogue.versions(task) if query.next is None or version < int(query.next)]
+    page = rest[: query.limit]
     reply = Versions(
         task=task,
         versions=tuple(_version(catalogue.manifest(task, version)) for version in page),
-        next=str(page[-1]) if len(rest) > length else None,
+        next=str(page[-1]) if len(rest) > query.limit else None,
     )
     return Response(200, reply, {"Cache-Control": REVALIDATE})
 

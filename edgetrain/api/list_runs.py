@@ -2,11 +2,11 @@
 
 from edgetrain import limits
 from edgetrain.api.callers import is_admin
-from edgetrain.api.http import NO_STORE, Request, Response, parameters, shown
+from edgetrain.api.http import NO_STORE, Request, Response, read_query, shown
+from edgetrain.api.queries import RunsQuery
 from edgetrain.api.run_messages import RunList
 from edgetrain.api.runs import Runs
 from edgetrain.errors import RequestRefused
-from edgetrain.keys import is_id
 
 
 def list_runs(runs: Runs, request: Request) -> Response:
@@ -18,19 +18,16 @@ def list_runs(runs: Runs, request: Request) -> Response:
     Raises:
         RequestRefused: a parameter is wrong.
     """
-    query = parameters(request, "task", "next")
-    task = query.get("task")
-    if task is not None and not is_id(task):
-        raise RequestRefused(f"task is {shown(task)}: expected a task's name", code="parameter_invalid")
-    rows = [row for row in runs.rows() if task in (None, row.task)]
-    if "next" in query:
+    query = read_query(request, RunsQuery)
+    rows = [row for row in runs.rows() if query.task in (None, row.task)]
+    if query.next is not None:
         ids = [row.run_id for row in rows]
-        if query["next"] not in ids:
+        if query.next not in ids:
             raise RequestRefused(
-                f"next is {shown(query['next'])}: expected the value of next from a previous page",
+                f"next is {shown(query.next)}: expected the value of next from a previous page",
                 code="parameter_invalid",
             )
-        rows = rows[ids.index(query["next"]) + 1 :]
+        rows = rows[ids.index(query.next) + 1 :]
     page, admin = rows[: limits.RUNS_PAGE], is_admin(request)
     reply = RunList(
         runs=tuple(runs.entry(runs.settled(row), admin=admin) for row in page),

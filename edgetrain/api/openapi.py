@@ -1,80 +1,64 @@
-"""`GET /openapi.json`: return the API's description (OpenAPI 3.1), generated from the contracts.
+"""`GET /openapi.json`: return the API's description (OpenAPI 3.1), generated from the routes' types.
 
 `python -m edgetrain.api.openapi docs/openapi.json` writes the copy in the documentation; a test fails when the copy is out of date.
 """
 
 import json
+import re
 import sys
 from functools import lru_cache
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from pydantic.json_schema import models_json_schema
+from pydantic import TypeAdapter
+from pydantic.alias_generators import to_snake
 
 from edgetrain import __version__, limits
-from edgetrain.api.callers import ADMIN
-from edgetrain.api.http import REVALIDATE, Request, Response, parameters
-from edgetrain.api.messages import (
-    DetectionRequest,
-    Download,
-    ErrorReply,
-    GatewayReply,
-    Labels,
-    Prediction,
-    Versions,
-)
-from edgetrain.api.openapi_contributions import (
-    CONTRIBUTION_MODELS,
-    contribution_paths,
-    device_contribution_paths,
-)
-from edgetrain.api.openapi_devices import DEVICE_MODELS, SCHEME, device_paths
-from edgetrain.api.openapi_feedback import FEEDBACK_MODELS, feedback_paths
-from edgetrain.api.openapi_parts import (
-    DETECT,
-    GATEWAY,
-    JSON,
-    READING,
-    Json,
-    answer,
-    header,
-    query,
-    ref,
-    refusal,
-    refusals,
-    task,
-)
-from edgetrain.api.openapi_runs import RUN_MODELS, run_paths
-from edgetrain.api.samples import PICTURE, PREDICTION
-from edgetrain.contracts import Contract, Manifest, scopes
-from edgetrain.contracts.scopes import written
-from edgetrain.keys import ID_PATTERN
+from edgetrain.api import samples
+from edgetrain.api.http import REVALIDATE, Request, Response, parameters, properties_of
+from edgetrain.api.messages import ErrorReply, GatewayReply
+from edgetrain.api.openapi_errors import GATEWAY, JSON, Json, header, refusal, refusals
+from edgetrain.api.queries import TASK, VERSION
+from edgetrain.api.routes import ROUTES, ApiRoute, Reply
+from edgetrain.contracts import scopes
 
 #: Placeholder in the documentation's copy: a deployed API inserts its own URL.
 SIGN_IN_URL: Final = "https://DOMAIN.auth.REGION.amazoncognito.com"
 #: Relative to this document, so it works below API Gateway's host, CloudFront's, and the embedded cloud's.
 SERVER: Final = "../api"
-SCOPES: Final = {written(scope): about for scope, about in scopes.SCOPES.items()}
-VERSION: Final = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}
-DETECTION_CODES: Final = (
-    *("body_invalid", "file_missing", "file_invalid", "name_invalid", "picture_empty", "picture_damaged"),
-    *("picture_too_large", "picture_dimensions", "picture_type", "unsupported_media_type"),
-    *("endpoint_busy", "endpoint_failed", "endpoint_unavailable", "too_slow", *READING),
-)
-MODELS: Final[tuple[type[Contract], ...]] = (
-    DetectionRequest,
-    Prediction,
-    Labels,
-    Manifest,
-    Versions,
-    Download,
-    *FEEDBACK_MODELS,
-    *CONTRIBUTION_MODELS,
-    *RUN_MODELS,
-    *DEVICE_MODELS,
-    ErrorReply,
-    GatewayReply,
-)
+SCOPES: Final = {scopes.written(scope): about for scope, about in scopes.SCOPES.items()}
+TAGS: Final = {
+    "detections": "Object detection",
+    "feedback": "Corrected pictures for training",
+    "models": "Published versions",
+    "rounds": "For browsers that train in a federation's rounds (docs/clients.md)",
+    "runs": "Federated runs and their progress",
+    "devices": "For enrolled devices (docs/devices.md)",
+    "description": "This document",
+}
+PATH_PARAMETERS: Final[dict[str, Json]] = {
+    "task": {"schema": TASK, "example": "objects"},
+    "version": {"schema": VERSION, "example": 1},
+    "run": {"schema": TASK, "example": samples.RUN["run_id"]},
+    "id": {"schema": TASK, "example": samples.CORRECTION_ID},
+}
+ROUND_ID: Final[Json] = {"description": "The ticket's `round_id`", "schema": {"type": "string"}}
+IF_NONE_MATCH: Final[Json] = {
+    "name": "If-None-Match",
+    "in": "header",
+    "required": False,
+    **header("An ETag from an earlier response, a list of them, or *"),
+}
+DEVICE_TOKEN: Final[Json] = {
+    "type": "http",
+    "scheme": "bearer",
+    "bearerFormat": "JWT",
+    "description": (
+        f"A token that the device signs with ES256: `iss` is its id, `aud` the audience from its enrolment, `iat`, `exp` at most "
+        f"{limits.DEVICE_TOKEN_SECONDS} seconds later, `jti`. Requests that change something accept each token only once, "
+        "and none whose `jti` starts with `read-`."
+    ),
+}
 
 
 def get_openapi(sign_in_url: str, request: Request) -> Response:
@@ -94,9 +78,16 @@ def text_of(document: Json) -> str:
 
 def document(sign_in_url: str = SIGN_IN_URL) -> Json:
     """Build the whole description."""
-    _, definitions = models_json_schema(
-        [(model, "validation") for model in MODELS], ref_template="#/components/schemas/{model}"
+    types: list[Any] = [ErrorReply, GatewayReply]
+    types += [route.body for route in ROUTES.values() if route.body]
+    types += [reply.body for route in ROUTES.values() for reply in route.replies.values() if reply.body]
+    found, definitions = TypeAdapter.json_schemas(
+        [(kind, "validation", TypeAdapter(kind)) for kind in types], ref_template="#/components/schemas/{model}"
     )
+    schemas, paths = {kind: schema for (kind, _), schema in found.items()}, dict[str, Json]()
+    for name, route in ROUTES.items():
+        method, path = route.key.split()
+        paths.setdefault(path, {})[method.lower()] = _operation(name, route, schemas)
     return {
         "openapi": "3.1.0",
         "info": {
@@ -110,33 +101,13 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
             "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"},
         },
         "servers": [{"url": SERVER, "description": "The stage that serves this document"}],
-        "tags": [
-            {"name": "detections", "description": "Object detection"},
-            {"name": "feedback", "description": "Corrected pictures for training"},
-            {"name": "models", "description": "Published versions"},
-            {"name": "rounds", "description": "For browsers that train in a federation's rounds (docs/clients.md)"},
-            {"name": "runs", "description": "Federated runs and their progress"},
-            {"name": "devices", "description": "For enrolled devices (docs/devices.md)"},
-            {"name": "description", "description": "This document"},
-        ],
-        "security": [{"signIn": [DETECT]}, {"signIn": [ADMIN]}],
-        "paths": {
-            "/detections": {"post": _detect_objects()},
-            **feedback_paths(),
-            "/labels/{task}": {"get": _get_labels()},
-            "/models/{task}/latest": {"get": _get_latest_model()},
-            "/models/{task}/versions": {"get": _list_model_versions()},
-            "/models/{task}/{version}/download": {"get": _download_model()},
-            **contribution_paths(),
-            **run_paths(),
-            **device_paths(),
-            **device_contribution_paths(),
-            "/openapi.json": {"get": _get_openapi()},
-        },
+        "tags": [{"name": name, "description": about} for name, about in TAGS.items()],
+        "security": _security(ROUTES["DetectObjects"]),  # tools take their default from it
+        "paths": paths,
         "components": {
             "schemas": dict(sorted(definitions["$defs"].items())),
             "responses": {f"Gateway{status}": refusal(status, [], True) for status in GATEWAY},
-            "securitySchemes": {"signIn": _sign_in(sign_in_url), "device": SCHEME},
+            "securitySchemes": {"signIn": _sign_in(sign_in_url), "device": DEVICE_TOKEN},
         },
     }
 
@@ -161,142 +132,63 @@ def _sign_in(url: str) -> Json:
     }
 
 
-# --- the routes ------------------------------------------------------------------------------------------------------
-
-
-def _detect_objects() -> Json:
-    file: Json = {"schema": {"type": "string", "contentMediaType": "image/jpeg"}}
-    most = limits.MAX_DETECTIONS
+def _operation(name: str, route: ApiRoute, schemas: dict[Any, Json]) -> Json:
+    security = _security(route)
+    errors = ("parameter_invalid", *(("body_invalid",) if route.body else ()), *route.errors)
+    files = {kind: {"schema": {"type": "string", "contentMediaType": kind}} for kind in route.files}
+    optional = {
+        "description": route.about,
+        "parameters": _parameters(route),
+        "requestBody": route.body and {"required": True, "content": _content(route, schemas) | files},
+    }
+    replies = {str(status): _response(reply, schemas) for status, reply in route.replies.items()}
     return {
-        "operationId": "detect_objects",
-        "tags": ["detections"],
-        "summary": "Detect objects in a picture",
-        "description": (
-            f"JPEG or PNG by content, at most {limits.PICTURE_BYTES} bytes and {limits.PICTURE_SIDE} pixels a side. EXIF's orientation is "
-            "respected: coordinates are those of the upright picture. The picture is stored for a day under the id in "
-            "`X-Picture-Id`, unless the deployment does not store pictures."
-        ),
-        "parameters": [
-            query(
-                "task",
-                {"type": "string", "pattern": ID_PATTERN, "default": "objects"},
-                "The task whose detector to use",
-            ),
-            query("min_score", {"type": "number", "minimum": 0, "maximum": 1}, "Minimum score of the detections"),
-            query("max_detections", {"type": "integer", "minimum": 1, "maximum": most}, "Maximum number of detections"),
-        ],
-        "requestBody": {
+        "operationId": to_snake(name),
+        "tags": [route.tag],
+        "summary": route.summary,
+        "security": security,
+        **{key: value for key, value in optional.items() if value},
+        "responses": replies | refusals(*errors, public=not security),
+    }
+
+
+def _security(route: ApiRoute) -> list[Json]:
+    return [{"device": []}] if route.for_devices else [{"signIn": [scopes.written(one)]} for one in route.scopes]
+
+
+def _parameters(route: ApiRoute) -> list[Json]:
+    found = [
+        {
+            "name": name,
+            "in": "path",
             "required": True,
-            "content": {
-                JSON: {
-                    "schema": ref(DetectionRequest),
-                    "example": {"name": "sample.jpg", "file": f"data:image/jpeg;base64,{PICTURE}"},
-                },
-                "image/jpeg": file,
-                "image/png": {"schema": {"type": "string", "contentMediaType": "image/png"}},
-            },
-        },
-        "responses": {
-            "200": {
-                "description": "The detections, best first; empty if there are none",
-                "headers": {
-                    "X-Picture-Id": header("Id of the stored picture; absent if pictures are not stored"),
-                    "X-Model-Version": header("The model version of the endpoint"),
-                },
-                "content": {
-                    JSON: {
-                        "schema": {"type": "array", "items": ref(Prediction), "minItems": 1, "maxItems": 1},
-                        "example": PREDICTION,
-                    }
-                },
-            },
-            **refusals(*DETECTION_CODES),
-        },
+            **(ROUND_ID if "/rounds/" in route.key else PATH_PARAMETERS[name]),
+        }
+        for name in re.findall(r"{(\w+)}", route.key)
+    ]
+    if route.query is not None:
+        for name, schema in properties_of(route.query).items():
+            field = route.query.model_fields[name]
+            described = {
+                "name": name,
+                "in": "query",
+                "required": field.is_required(),
+                "description": field.description or "",
+            }
+            found.append({**described, "schema": schema, **({"example": field.examples[0]} if field.examples else {})})
+    return [*found, IF_NONE_MATCH] if 304 in route.replies else found
+
+
+def _response(reply: Reply, schemas: dict[Any, Json]) -> Json:
+    optional = {
+        "headers": {name: header(about) for name, about in reply.headers.items()},
+        "content": reply.body and _content(reply, schemas),
     }
+    return {"description": reply.about, **{key: value for key, value in optional.items() if value}}
 
 
-def _get_labels() -> Json:
-    return {
-        "operationId": "get_labels",
-        "tags": ["models"],
-        "summary": "Class names of a task",
-        "parameters": [
-            task(),
-            query("version", VERSION, "The X-Model-Version of a detection (default: the live version)"),
-        ],
-        "responses": {
-            "200": answer("The labels of the version", Labels),
-            **refusals(*READING, "version_invalid", "file_not_found"),
-        },
-    }
-
-
-def _get_latest_model() -> Json:
-    manifest = answer("The stored manifest of the newest version", Manifest)
-    etag = {"ETag": header("Strong: the SHA-256 of the manifest")}
-    known = {"name": "If-None-Match", "in": "header", "required": False, "schema": {"type": "string"}}
-    return {
-        "operationId": "get_latest_model",
-        "tags": ["models"],
-        "summary": "The newest published version",
-        "parameters": [task(), {**known, "description": "An ETag from an earlier response, a list of them, or *"}],
-        "responses": {
-            "200": {**manifest, "headers": etag},
-            "304": {"description": "Not modified", "headers": etag},
-            **refusals(*READING),
-        },
-    }
-
-
-def _list_model_versions() -> Json:
-    page = {
-        "type": "integer",
-        "minimum": 1,
-        "maximum": limits.VERSIONS_PAGE,
-        "default": limits.DEFAULT_VERSIONS_PAGE,
-    }
-    return {
-        "operationId": "list_model_versions",
-        "tags": ["models"],
-        "summary": "Published versions, newest first",
-        "parameters": [
-            task(),
-            query("limit", page, "Maximum number of versions on a page"),
-            query("next", {"type": "string", "pattern": "^[1-9][0-9]{0,8}$"}, "Value of `next` from the previous page"),
-        ],
-        "responses": {"200": answer("One page", Versions), **refusals(*READING)},
-    }
-
-
-def _download_model() -> Json:
-    return {
-        "operationId": "download_model",
-        "tags": ["models"],
-        "summary": "Download URLs of a version's files",
-        "description": f"The URLs are valid for {limits.DOWNLOAD_SECONDS // 60} minutes. Check the SHA-256 of each downloaded file.",
-        "parameters": [
-            task(),
-            {"name": "version", "in": "path", "required": True, "schema": VERSION, "example": 1},
-            query("file", {"type": "string"}, "Name of one file (default: all files)"),
-        ],
-        "responses": {
-            "200": answer("A URL for each file", Download),
-            **refusals(*READING, "version_invalid", "version_not_found", "file_not_found"),
-        },
-    }
-
-
-def _get_openapi() -> Json:
-    return {
-        "operationId": "get_openapi",
-        "tags": ["description"],
-        "summary": "This document",
-        "security": [],
-        "responses": {
-            "200": {"description": "OpenAPI 3.1", "content": {JSON: {"schema": {"type": "object"}}}},
-            **refusals("parameter_invalid", public=True),
-        },
-    }
+def _content(message: ApiRoute | Reply, schemas: dict[Any, Json]) -> Json:
+    return {JSON: {"schema": schemas[message.body], **({"example": message.example} if message.example else {})}}
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts import ClientKind, Contract, Identifier, RoundNumber
-from edgetrain.stores.executions import Status
+from edgetrain.contracts.executions import Status
 
 ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
 RoundState = Literal["training", "summing", "testing"]
@@ -112,3 +112,9 @@ class StoppedRun(Contract):
 
     run_id: Identifier
     status: Status
+
+
+class ResumeRequest(Contract):
+    """Id of a stopped or failed run, to resume it with its input."""
+
+    run_id: Identifier

@@ -5,11 +5,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from edgetrain.contracts import RunRecord
+from edgetrain.contracts.executions import Status
 from edgetrain.errors import EdgetrainError, RunNotFound, TransientError
 from edgetrain.sdk.federation import Federation
 from edgetrain.sdk.run_documents import RoundDocument
 from edgetrain.sdk.runs import failure, round_document
-from edgetrain.stores.executions import Status
 from edgetrain.stores.run_history import RoundInProgress, RunHistory, find_row, read_run_record
 from edgetrain.stores.starting import StartedRun
 

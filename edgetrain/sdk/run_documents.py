@@ -14,8 +14,8 @@ from edgetrain.contracts import (
     Sha256,
     StatePointer,
 )
+from edgetrain.contracts.executions import Status
 from edgetrain.sdk.documents import Document
-from edgetrain.stores.executions import Status
 
 
 class UpdateDocument(Document):

@@ -6,16 +6,16 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from botocore.exceptions import ClientError
 
+from edgetrain.contracts.executions import Status
 from edgetrain.stores.failures import code_of, translated
 
 if TYPE_CHECKING:
     from mypy_boto3_stepfunctions import SFNClient
 
-Status = Literal["RUNNING", "SUCCEEDED", "FAILED", "ABORTED", "TIMED_OUT"]
 #: Step Functions is eventually consistent: it may not know an execution that started less than this many seconds ago.
 UNSEEN_SECONDS: Final = 60
 #: Number of characters of the task's name in a generated run id, which has at most 64.

@@ -21,9 +21,10 @@ from edgetrain.contracts import (
     RunRow,
     TicketRow,
 )
+from edgetrain.contracts.executions import Status
 from edgetrain.errors import ObjectNotFound, RunNotFound
 from edgetrain.stores.base import ObjectStore, find_record, read_record
-from edgetrain.stores.executions import Execution, Status
+from edgetrain.stores.executions import Execution
 from edgetrain.stores.ledger import Ledger
 from edgetrain.stores.tickets import TicketStore
 

@@ -282,9 +282,8 @@ def test_the_document_describes_what_is_deployed(aws: Assembly) -> None:
     }
     deployed = {route["RouteKey"]: route for route in properties(aws, "ApiGatewayV2::Route").values()}
     assert set(described) == set(deployed)
-    default = document()["security"]
     for key, route in deployed.items():
-        security = described[key].get("security", default)
+        security = described[key]["security"]
         assert ({"device": []} in security) == (route["AuthorizationType"] == "CUSTOM")
         scopes = [scope for requirement in security for scope in requirement.get("signIn", [])]
         assert scopes == route.get("AuthorizationScopes", [])

@@ -1,20 +1,14 @@
-"""Parts of the API's description: references, parameters, headers, and the error responses of a route."""
+"""The error responses in the API's description: those of the application, and those of API Gateway."""
 
 from typing import Any, Final
 
 from edgetrain.api.messages import ErrorReply, GatewayReply
 from edgetrain.api.refusals import CODES, status_of
 from edgetrain.contracts import Contract
-from edgetrain.contracts.scopes import written
-from edgetrain.keys import ID_PATTERN
 
 Json = dict[str, Any]
 
 JSON: Final = "application/json"
-DETECT: Final = written("detect")
-CONTRIBUTE: Final = written("contribute")
-#: Error codes of every route that reads stored objects.
-READING: Final = ("parameter_invalid", "task_not_found", "storage_unavailable")
 #: Errors that API Gateway returns itself, by status.
 GATEWAY: Final = {
     401: ("The token is missing, expired, altered, or belongs to another issuer or client.", "Unauthorized"),
@@ -35,25 +29,9 @@ def ref(model: type[Contract]) -> Json:
     return {"$ref": f"#/components/schemas/{model.__name__}"}
 
 
-def answer(about: str, model: type[Contract]) -> Json:
-    """Return a response whose body is a contract."""
-    return {"description": about, "content": {JSON: {"schema": ref(model)}}}
-
-
 def header(about: str) -> Json:
     """Return a response header."""
     return {"description": about, "schema": {"type": "string"}}
-
-
-def query(name: str, schema: Json, about: str) -> Json:
-    """Return an optional query parameter."""
-    return {"name": name, "in": "query", "required": False, "description": about, "schema": schema}
-
-
-def task() -> Json:
-    """Return the path parameter `task`."""
-    schema = {"type": "string", "pattern": ID_PATTERN}
-    return {"name": "task", "in": "path", "required": True, "schema": schema, "example": "objects"}
 
 
 def refusals(*codes: str, public: bool = False) -> Json:

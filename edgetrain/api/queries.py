@@ -1,0 +1,97 @@
+"""The query parameters of the routes. `read_query` checks a request against one of these types, and OpenAPI shows it."""
+
+from typing import Annotated, Any, Final, Literal
+
+from pydantic import Field, WithJsonSchema
+
+from edgetrain import limits
+from edgetrain.contracts import Availability, Contract, Identifier
+from edgetrain.keys import ID_PATTERN
+
+TASK: Final[dict[str, Any]] = {"type": "string", "pattern": ID_PATTERN}
+VERSION: Final[dict[str, Any]] = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}
+NEXT: Final = "Value of `next` from the previous page"
+#: The route checks these two itself, because they have error codes of their own.
+TaskName = Annotated[str, WithJsonSchema(TASK)]
+VersionText = Annotated[str, WithJsonSchema(VERSION)]
+
+
+class DetectionQuery(Contract):
+    """`POST /detections`."""
+
+    task: TaskName = Field(default="objects", description="The task whose detector to use")
+    min_score: float | None = Field(default=None, ge=0, le=1, description="Minimum score of the detections")
+    max_detections: int | None = Field(
+        default=None, ge=1, le=limits.MAX_DETECTIONS, description="Maximum number of detections"
+    )
+
+
+class FeedbackQuery(Contract):
+    """`GET /feedback/{task}`."""
+
+    status: Literal["pending", "accepted", "rejected", "all"] = Field(
+        default="pending", description="Status of the feedback"
+    )
+    limit: int = Field(
+        default=limits.DEFAULT_FEEDBACK_PAGE, ge=1, le=limits.FEEDBACK_PAGE, description="Maximum number on a page"
+    )
+    next: Identifier | None = Field(default=None, description=NEXT)
+
+
+class LabelsQuery(Contract):
+    """`GET /labels/{task}`."""
+
+    version: VersionText | None = Field(
+        default=None, description="The X-Model-Version of a detection (default: the live version)"
+    )
+
+
+class VersionsQuery(Contract):
+    """`GET /models/{task}/versions`. `next` is a version, and the page has those below it."""
+
+    limit: int = Field(
+        default=limits.DEFAULT_VERSIONS_PAGE,
+        ge=1,
+        le=limits.VERSIONS_PAGE,
+        description="Maximum number of versions on a page",
+    )
+    next: str | None = Field(default=None, pattern="^[1-9][0-9]{0,8}$", description=NEXT)
+
+
+class DownloadQuery(Contract):
+    """`GET /models/{task}/{version}/download`."""
+
+    file: str | None = Field(default=None, description="Name of one file (default: all files)")
+
+
+class RunsQuery(Contract):
+    """`GET /runs`."""
+
+    task: Identifier | None = Field(default=None, description="Only runs of this task")
+    next: Identifier | None = Field(default=None, description=NEXT)
+
+
+class RunQuery(Contract):
+    """`GET /runs/{run}`."""
+
+    after: int | None = Field(
+        default=None, ge=1, le=limits.MAX_ROUNDS, description="Value of `after` from the previous response"
+    )
+
+
+class WorkQuery(Availability):
+    """`GET /device/tasks/next`."""
+
+    task: TaskName = Field(description="The task to train", examples=["femnist-cnn"])
+    features: str | None = Field(
+        default=None,
+        description="The client's features, separated by commas (docs/protocol.md). It gets no ticket that requires another one",
+    )
+
+
+class BrowserWorkQuery(WorkQuery):
+    """`GET /tasks/next`."""
+
+    browser: str = Field(
+        pattern="^[A-Za-z0-9]{16,64}$", description="Permanent id that the browser generates for itself"
+    )
