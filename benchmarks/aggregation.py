@@ -21,11 +21,10 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.aggregation_methods import METHODS
 from benchmarks.peers import ROOT, python_of
+from benchmarks.tables import Table, add_write_option
 from edgetrain.federated.weights import encode
 
 SEED = 7
@@ -87,19 +86,18 @@ def ratios(results: list[dict[str, Any]]) -> list[dict[str, Any]]:
     ]
 
 
-def show(document: dict[str, Any]) -> None:
+def show(document: dict[str, Any], page: Path | None) -> None:
     """Print the figures as tables."""
-    console = Console(width=120)
-    table = Table("updates", "method", "GB/s first", "GB/s warm", "GB/CPU s", "extra MB", "largest error", "of")
+    table = Table(
+        "aggregation", "updates", "method", "GB/s first", "GB/s warm", "GB/CPU s", "extra MB", "largest error", "of"
+    )
     for row in document["results"]:
         error = "" if row["max_error"] is None else f"{row['max_error']:.0e}"
         rates = (f"{row[f'gb_per_{name}']:.2f}" for name in ("second_first", "second_warm", "cpu_second_warm"))
         table.add_row(row["shape"], row["method"], *rates, f"{row['extra_mb']:.1f}", error, row["of"])
-    console.print(table)
+    table.show(page)
     for ratio in document["against_flower"]:
-        console.print(
-            f"{ratio['shape']}: {ratio['method']} is {ratio['first']}x Flower on a first call, {ratio['warm']}x warm"
-        )
+        print(f"{ratio['shape']}: {ratio['method']} is {ratio['first']}x Flower on a first call, {ratio['warm']}x warm")
 
 
 def main() -> None:
@@ -110,6 +108,7 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=5, help="calls in each process, the first included (at least 2)")
     parser.add_argument("--scratch", type=Path, help="where the files go: 10x50000000 needs 2.8 GB")
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     if arguments.repeats < 2:
         parser.error("--repeats: expected at least 2")
@@ -124,7 +123,7 @@ def main() -> None:
     if arguments.json:
         print(json.dumps(document, indent=2))
     else:
-        show(document)
+        show(document, arguments.write)
 
 
 if __name__ == "__main__":

@@ -25,11 +25,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.peers import HOME, ROOT
 from benchmarks.step_methods import BATCH, RATE, SEED, LeafShape, build
+from benchmarks.tables import Table, add_write_option
 from edgetrain import keys
 from edgetrain.cli.browser import browser, find_browser
 from edgetrain.contracts import TaskSpec
@@ -171,6 +170,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=5, help="turns of each, of which the median counts (default 5)")
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     if arguments.rounds < 1:
         parser.error("--rounds: expected at least 1")
@@ -178,13 +178,12 @@ def main() -> None:
     if arguments.json:
         print(json.dumps(document, indent=2))
         return
-    table = Table("200 examples", "seconds", f"/ {PYTHON}")
+    table = Table("browser", "200 examples", "seconds", f"/ {PYTHON}")
     for name, median in document["seconds"].items():
         table.add_row(name, f"{median:.3f}", f"{document['ratio_to_python'][name]:.2f}")
-    console = Console(width=120)
-    console.print(table)
+    table.show(arguments.write)
     for backend, why in document["cannot"].items():
-        console.print(f"TensorFlow.js, {backend}: cannot train this model: {why}")
+        print(f"TensorFlow.js, {backend}: cannot train this model: {why}")
 
 
 if __name__ == "__main__":

@@ -27,10 +27,9 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import numpy as np
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.deployed import lift_limits
+from benchmarks.tables import Table, add_write_option
 from edgetrain import keys
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
@@ -238,16 +237,15 @@ def say(text: str) -> None:
     sys.stderr.write(f"benchmarks: {text}\n")
 
 
-def show(document: dict[str, Any]) -> None:
+def show(document: dict[str, Any], page: Path | None) -> None:
     """Print the figures as a table."""
-    table = Table("request", "how many", "p50 ms", "p99 ms", "p50 / single device")
+    table = Table("fleet", "request", "how many", "p50 ms", "p99 ms", "p50 / single device")
     bound = document["alone"]["ask for work"]["p50_ms"]
     for kind, row in document["together"].items():
         ratio = f"{row['p50_ms'] / bound:.1f}" if kind == "ask for work" else ""
         table.add_row(kind, f"{row['requests']:,}", f"{row['p50_ms']:g}", f"{row['p99_ms']:g}", ratio)
-    console = Console(width=100)
-    console.print(table)
-    console.print(
+    table.show(page)
+    print(
         f"{document['devices']} devices, {document['rounds']} rounds in {document['seconds']} s: {document['requests']:,} requests, "
         f"{document['busiest_a_second']} a second in the busiest {WINDOW} seconds, "
         f"{document['without_answer']} without an answer; updates counted: {document['updates_counted']}, run {document['status']}, "
@@ -261,6 +259,7 @@ def main() -> None:
     parser.add_argument("--devices", type=int, default=500)
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     if arguments.devices < 1 or arguments.rounds < 1:
         parser.error("--devices and --rounds: expected at least 1")
@@ -272,7 +271,7 @@ def main() -> None:
     if arguments.json:
         print(json.dumps(document, indent=2))
     else:
-        show(document)
+        show(document, arguments.write)
 
 
 if __name__ == "__main__":

@@ -16,13 +16,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from pydantic import TypeAdapter
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.reference_work import cohorts_of, options
 from benchmarks.round import folder_of
 from benchmarks.round_federation import FIRST, LAST, Played, play, reference_cloud, reports
 from benchmarks.round_reports import DROPPED
+from benchmarks.tables import Table, add_write_option
 from edgetrain import keys
 from edgetrain.contracts import ClientBatch, SealedRound
 from edgetrain.sdk.connection import Connection
@@ -106,12 +105,10 @@ def _median(seconds: list[float]) -> float:
     return statistics.median(seconds[DROPPED:] or seconds) if seconds else 0.0
 
 
-def show(document: Mapping[str, Any]) -> None:
+def show(document: Mapping[str, Any], page: Path | None) -> None:
     """Print the table."""
     whole = document["seconds_per_round"]
-    table = Table(title=f"A round: {1000 * whole:.0f} ms (median of {document['rounds']})")
-    for heading in ("", "ms", "share", "in functions, ms", "above them, ms"):
-        table.add_column(heading, justify="right" if heading else "left")
+    table = Table("profile_round", "", "ms", "share", "in functions, ms", "above them, ms")
     for row in document["states"]:
         state, seconds, inside = row["state"], row["seconds"], row["in_functions"]
         beside = "not counted" if state in AFTER else f"{100 * seconds / whole:.1f} %"
@@ -122,9 +119,8 @@ def show(document: Mapping[str, Any]) -> None:
         f"{1000 * document['between_states']:.1f}",
         f"{100 * document['between_states'] / whole:.1f} %",
     )
-    console = Console()
-    console.print(table)
-    console.print(
+    table.show(page)
+    print(
         f"client work {1000 * document['client_work']:.0f} ms: {100 * document['client_share']:.1f} % (aim {100 * AIM:.0f} %); "
         f"from {FIRST} to {LAST}"
     )
@@ -132,12 +128,14 @@ def show(document: Mapping[str, Any]) -> None:
 
 def main() -> None:
     """Measure and print."""
-    arguments = options("Where the seconds of a round go.", rounds=10).parse_args()
+    parser = options("Where the seconds of a round go.", rounds=10)
+    add_write_option(parser, "benchmarks/README.md")
+    arguments = parser.parse_args()
     document = profile(arguments.data, arguments.rounds)
     if arguments.json:
         sys.stdout.write(json.dumps(document) + "\n")
     else:
-        show(document)
+        show(document, arguments.write)
 
 
 if __name__ == "__main__":

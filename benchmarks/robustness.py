@@ -33,6 +33,7 @@ from threadpoolctl import threadpool_limits
 from benchmarks.faulty_clients import Fault, flip_labels, random_update, scaled_update, training
 from benchmarks.robustness_report import EVEN, NO_FAULT, Cost, Played, draw, tables
 from benchmarks.strategies import Bytes
+from benchmarks.tables import add_write_option, show
 from edgetrain import keys, limits
 from edgetrain.contracts import DataIndex, EvaluatedRound, RoundRequest, StartRunRequest, StrategySettings, TensorSpec
 from edgetrain.errors import QuorumNotReached
@@ -162,6 +163,7 @@ def main() -> None:
     parser.add_argument("--out", type=Path, default=Path("build/robustness"), help="a folder")
     parser.add_argument("--draw", action="store_true", help="use the measurements in --out instead of measuring")
     parser.add_argument("--json", action="store_true")
+    add_write_option(parser, "docs/robustness.md")
     options = parser.parse_args()
     options.out.mkdir(parents=True, exist_ok=True)
     file = options.out / "robustness.json"
@@ -175,7 +177,11 @@ def main() -> None:
     measured = json.loads(file.read_text())
     played = [Played(**run) for run in measured["runs"]]
     draw(played, options.out / "robustness")
-    print(json.dumps(measured) if options.json else tables(played, [Cost(**cost) for cost in measured["costs"]]))
+    if options.json:
+        print(json.dumps(measured))
+        return
+    for name, table in tables(played, [Cost(**cost) for cost in measured["costs"]]).items():
+        show(table, name, options.write)
 
 
 if __name__ == "__main__":

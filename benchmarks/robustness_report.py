@@ -6,6 +6,7 @@ from pathlib import Path
 from statistics import mean
 from typing import Any, Final
 
+from benchmarks.tables import markdown
 from edgetrain.cli.plot import SETTINGS, save
 
 #: Runs without faulty clients: on evenly divided data, and on the same data as the runs with faulty clients.
@@ -38,8 +39,8 @@ class Cost:
     seconds: float
 
 
-def tables(runs: Sequence[Played], costs: Sequence[Cost]) -> str:
-    """Return accuracy and time as Markdown."""
+def tables(runs: Sequence[Played], costs: Sequence[Cost]) -> dict[str, str]:
+    """Return the tables of accuracy and time as Markdown, by name."""
     faults = list(dict.fromkeys(run.fault for run in runs))
     accuracy = [
         ["accuracy, %", *(_header(fault, _shares(runs, fault)) for fault in faults)],
@@ -60,7 +61,7 @@ def tables(runs: Sequence[Played], costs: Sequence[Cost]) -> str:
             for rule in dict.fromkeys(cost.rule for cost in costs)
         ),
     ]
-    return f"{_markdown(accuracy)}\n\n{_markdown(time)}"
+    return {"accuracy": markdown(accuracy[0], accuracy[1:]), "time": markdown(time[0], time[1:])}
 
 
 def draw(runs: Sequence[Played], path: Path) -> None:
@@ -116,8 +117,3 @@ def _cell(by_share: Sequence[Sequence[Played]]) -> str:
     means = (f"{100 * mean(run.accuracy for run in runs):.0f}" for runs in by_share)
     failed = ("*" * any(not run.finished for run in runs) for runs in by_share)
     return " / ".join(map("".join, zip(means, failed, strict=True)))
-
-
-def _markdown(rows: Sequence[Sequence[str]]) -> str:
-    lines = ["| " + " | ".join(row) + " |" for row in rows]
-    return "\n".join([lines[0], "| --- " + "| ---: " * (len(rows[0]) - 1) + "|", *lines[1:]])

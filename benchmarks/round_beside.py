@@ -17,13 +17,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from rich.console import Console
-from rich.table import Table
-
 from benchmarks.peers import python_of
 from benchmarks.reference_work import options
 from benchmarks.round import measure as play_ours
 from benchmarks.round_simulated import measure as simulate
+from benchmarks.tables import Table, add_write_option
 from benchmarks.trees import run_watched
 
 BOUND: Final = "bare"
@@ -65,11 +63,11 @@ def summary(passes: list[dict[str, Any]]) -> dict[str, Any]:
     }
 
 
-def show(results: Mapping[str, Mapping[str, Any]]) -> None:
+def show(results: Mapping[str, Mapping[str, Any]], page: Path | None) -> None:
     """Print the table."""
-    table = Table(title="FedAvg on the reference work")
-    for heading in ("", "s/round", "ratio", "start to end, s", "CPU s", "peak MB", "accuracy", "loss after round 1"):
-        table.add_column(heading, justify="right" if heading else "left")
+    table = Table(
+        "round_beside", "", "s/round", "ratio", "start to end, s", "CPU s", "peak MB", "accuracy", "loss after round 1"
+    )
     bound = results.get(BOUND, {}).get("seconds_per_round")
     for program, row in results.items():
         ratio = f"{row['seconds_per_round'] / bound:.2f}" if bound else ""
@@ -83,7 +81,7 @@ def show(results: Mapping[str, Mapping[str, Any]]) -> None:
             f"{row['accuracy']:.3f}",
             f"{row['loss_round_1']:.4f}",
         )
-    Console().print(table)
+    table.show(page)
 
 
 def main() -> None:
@@ -91,6 +89,7 @@ def main() -> None:
     parser = options("Compare a whole round with other projects.", rounds=20)
     parser.add_argument("--peers", nargs="*", default=[BOUND, "flower"], choices=sorted(set(PROGRAMS) - set(OURS)))
     parser.add_argument("--passes", type=int, default=3)
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     for peer in arguments.peers:
         python_of(str(PROGRAMS[peer][0]))
@@ -104,7 +103,7 @@ def main() -> None:
     if arguments.json:
         sys.stdout.write(json.dumps({"machine": platform.machine(), "aims": AIMS, "results": results}) + "\n")
     else:
-        show(results)
+        show(results, arguments.write)
 
 
 if __name__ == "__main__":

@@ -19,13 +19,12 @@ import subprocess
 import sys
 import tempfile
 from importlib import metadata
+from pathlib import Path
 from typing import Any, Final
-
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.peers import ROOT
 from benchmarks.step_methods import LSTM, SIZES
+from benchmarks.tables import Table, add_write_option
 
 #: Targets (the ratio to TensorFlow's time).
 AIMS: Final[dict[str, float | None]] = {"118k": 0.45, "1.7M": 0.45, "6.6M": 0.45, LSTM: None}
@@ -84,10 +83,10 @@ def summary(runs: list[dict[str, Any]]) -> dict[str, float]:
     }
 
 
-def show(document: dict[str, Any]) -> None:
+def show(document: dict[str, Any], page: Path | None) -> None:
     """Print the figures as a table."""
     table = Table(
-        "parameters", "program / TensorFlow", "quartiles", "by CPU time", "aim", "ms", "first step s", "peak MB"
+        "step", "parameters", "program / TensorFlow", "quartiles", "by CPU time", "aim", "ms", "first step s", "peak MB"
     )
     for row in document["results"]:
         first, ms = row["first_step"], row["milliseconds"]
@@ -101,7 +100,7 @@ def show(document: dict[str, Any]) -> None:
             f"{ms['program']:g} / {ms['tensorflow']:g}",
             *pairs,
         )
-    Console(width=120).print(table)
+    table.show(page)
 
 
 def main() -> None:
@@ -111,6 +110,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=15, help="of 200 examples each (at least 2)")
     parser.add_argument("--fresh", type=int, default=5, help="processes whose first step is measured, for each kind")
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     if arguments.rounds < 2 or arguments.fresh < 1:
         parser.error("--rounds: expected at least 2; --fresh: expected at least 1")
@@ -126,7 +126,7 @@ def main() -> None:
     if arguments.json:
         print(json.dumps(document, indent=2))
     else:
-        show(document)
+        show(document, arguments.write)
 
 
 if __name__ == "__main__":

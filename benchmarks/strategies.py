@@ -20,10 +20,9 @@ from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
-from rich.console import Console
-from rich.table import Table
 
 from benchmarks.peers import PEERS, ROOT, python_of
+from benchmarks.tables import Table, add_write_option
 from edgetrain import limits
 from edgetrain.contracts import STRATEGY_DEFAULTS, StrategySettings, TensorSpec
 from edgetrain.federated import aggregation, number_format, weights
@@ -146,6 +145,7 @@ def main() -> None:
     parser.add_argument("--parameters", type=int, default=20_000)
     parser.add_argument("--seed", type=int, default=7)
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     rows = compare(arguments.rounds, arguments.clients, arguments.parameters, arguments.seed)
     if arguments.json:
@@ -155,7 +155,9 @@ def main() -> None:
             )
         )
     else:
-        table = Table("strategy", "moved by", "largest difference to Flower, float32", "to Flower, float64")
+        table = Table(
+            "strategies", "strategy", "moved by", "largest difference to Flower, float32", "to Flower, float64"
+        )
         for row in rows:
             cells = (
                 f"{row[dtype]:.1e} ({row[f'{dtype}_ulps']} ulp)"
@@ -164,7 +166,7 @@ def main() -> None:
             )
             differences = (f"{row['moved']:.2f}", *cells) if "moved" in row else ("", f"{row['float32']:.1e}", "")
             table.add_row(row["strategy"], *differences)
-        Console(width=120).print(table)
+        table.show(arguments.write)
     sys.exit(any(row.get("float32_ulps", 0) > LIMIT_IN_ULPS for row in rows))
 
 

@@ -25,15 +25,33 @@ def markdown(head: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
     return "\n".join(f"| {' | '.join(map(str, line))} |" for line in lines)
 
 
+class Table:
+    """A table that is filled row by row, and whose name is that of its markers in the page."""
+
+    def __init__(self, name: str, *head: str) -> None:
+        self._name, self._head, self._rows = name, head, list[Sequence[str]]()
+
+    def add_row(self, *cells: str) -> None:
+        """Add a row. Missing cells at its end are empty."""
+        self._rows.append([*cells, *[""] * (len(self._head) - len(cells))])
+
+    def show(self, page: Path | None) -> None:
+        """See `show`."""
+        show(markdown(self._head, self._rows), self._name, page)
+
+
 def show(table: str, name: str, page: Path | None) -> None:
     """Print a table, and put it into the page with the date, the commit and the machine."""
-    print(table)
+    print(table, end="\n\n")
     if page is not None:
-        command = ["git", "rev-parse", "--short=8", "HEAD"]
-        commit = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
         machine = f"{os.cpu_count()} cores ({platform.machine()}), load {os.getloadavg()[1]:.1f}"
         pages.put(
             page,
-            f"{table.strip()}\n\nMeasured on {datetime.now(UTC):%Y-%m-%d} at commit `{commit}`, on {machine}.",
+            f"{table.strip()}\n\nMeasured on {datetime.now(UTC):%Y-%m-%d} at commit `{_commit()}`, on {machine}.",
             name,
         )
+
+
+def _commit() -> str:
+    command = ["git", "rev-parse", "--short=8", "HEAD"]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()

@@ -1,0 +1,33 @@
+"""Benchmarks put their tables into the manual's pages."""
+
+import re
+
+import pytest
+
+from benchmarks.tables import ROOT, Table
+
+
+def test_a_table_replaces_its_predecessor_and_nothing_else(tmp_path, monkeypatch):
+    monkeypatch.setattr("benchmarks.tables._commit", lambda: "0123abcd")
+    page = tmp_path / "page.md"
+    page.write_text("Before.\n<!-- speed:begin -->\nold\n<!-- speed:end -->\nAfter.\n")
+    table = Table("speed", "way", "s", "ratio")
+    table.add_row("ours", "1.5")
+    table.show(page)
+    before, written, origin, after = page.read_text().split("\n\n")
+    assert (before, after) == ("Before.\n<!-- speed:begin -->", "<!-- speed:end -->\nAfter.\n")
+    assert written == "| way | s | ratio |\n| --- | ---: | ---: |\n| ours | 1.5 |  |"
+    assert "at commit `0123abcd`" in origin
+    with pytest.raises(ValueError, match="has no table 'other'"):
+        Table("other", "way").show(page)
+
+
+def test_each_table_has_its_markers_in_its_page():
+    checked = 0
+    for script in (ROOT / "benchmarks").glob("*.py"):
+        text = script.read_text()
+        for page in re.findall(r'add_write_option\(parser, "(.*)"\)', text):
+            for name in re.findall(r'Table\(\s*"(\w+)"', text) + re.findall(r'"(\w+)",\s*options.write', text):
+                assert f"<!-- {name}:begin -->" in (ROOT / page).read_text(), script.name
+                checked += 1
+    assert checked >= 10
