@@ -17,12 +17,14 @@ LAST: Final = 10
 def main() -> None:
     """Simulate femnist with each format and seed, and print the table."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--leaf", help="a folder with LEAF's FEMNIST (default: 100 generated writers)")
+    parser.add_argument(
+        "--data", help="a folder with FEMNIST, as LEAF's files or .npz (default: 100 generated writers)"
+    )
     parser.add_argument("--rounds", type=int, default=100, help="(100)")
     parser.add_argument("--seeds", type=int, default=2, help="(2)")
     add_write_option(parser, "docs/protocol.md")
     options = parser.parse_args()
-    data = edgetrain.DataOptions(leaf=options.leaf) if options.leaf else edgetrain.DataOptions(generate_writers=100)
+    data = options.data or edgetrain.DataOptions(generate_writers=100)
     rows = []
     for name in FORMATS:
         results = [
@@ -38,7 +40,7 @@ def main() -> None:
         rows.append(
             [name, f"{size / 1000:.0f}", f"{mean(accuracies):.2f} %", ", ".join(f"{one:.2f}" for one in accuracies)]
         )
-    title = f"femnist, {'LEAF' if options.leaf else '100 generated writers'}, {options.rounds} rounds"
+    title = f"femnist, {'real' if options.data else 'generated'} writers, {options.rounds} rounds"
     show(markdown([title, "kB of an update", f"accuracy, last {LAST} rounds", "by seed"], rows), "int8", options.write)
 
 

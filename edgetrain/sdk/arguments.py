@@ -95,6 +95,12 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
         yield task, _with_test(task, ArraySource(task, clients, hold_out, columns), given)
 
 
+def refuse_unnamed(arguments: Sequence[object], call: str) -> None:
+    """Refuse data that were passed as to Keras's `fit`. `call` is the beginning of a right call."""
+    if arguments:
+        raise UsageError(f"only the first argument has no name: expected {call}, data=(x, y)), or {RIGHT_DATA}")
+
+
 def _refuse(given: Given, names: Sequence[str], what: str) -> None:
     for name in names:
         if getattr(given, name) is not None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+import edgetrain
 from edgetrain.deployment import embedded, process
 from edgetrain.deployment.packaging.layers import build_layers
 from edgetrain.deployment.targets import make_target
@@ -28,6 +29,7 @@ class Account:
 
     federation: Federation
     environment: Mapping[str, str]
+    deployment: edgetrain.Deployment
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +42,7 @@ def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
         assert synth.communicate() == ("", "")
         embedded.deploy(running.endpoint, folder / "assembly", print, only=STACKS)
         connection = Connection.embedded(running.endpoint)
-        yield Account(connect(connection), on_the_instance(connection))
+        yield Account(connect(connection), on_the_instance(connection), edgetrain.connect(data_dir=running.data_dir))
     finally:
         process.stop(running.data_dir)
 
@@ -80,6 +82,10 @@ def test_centralised(account: Account, tmp_path: Path) -> None:
     assert version.version == 1
     assert version.metrics["ap50"] > 0.03, "boxes at random have next to nothing"
     assert (tmp_path / "build" / "centralised" / "model" / "model.tflite").is_file()
+    image, _ = edgetrain.generate_scene(seed=0, number=1)
+    here = edgetrain.LocalDetector(tmp_path / "build" / "centralised" / "model").detect(image, min_score=0.01)[0]
+    (served,) = account.deployment.detect(image, "detection", min_score=0.01, max_detections=1)
+    assert served.model_dump() == pytest.approx(here.model_dump(), abs=0.05)
     assert pictures(done) == 3
 
 

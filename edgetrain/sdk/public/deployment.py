@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import TYPE_CHECKING, Any, Never, Unpack
 
 from edgetrain.errors import DataNotFound, NotDeployed, UsageError
 from edgetrain.federated.run_options import RunOptions
@@ -53,7 +53,7 @@ class Deployment:
     def import_data(
         self,
         task: "TaskLike",
-        *,
+        *_unnamed: Never,
         name: str | None = None,
         data: "DataLike | None" = None,
         test: "TestLike | None" = None,
@@ -73,12 +73,13 @@ class Deployment:
             UsageError: An argument is invalid; the message shows a right one.
             EdgetrainError: The task cannot be built, or the data do not fit it.
         """
-        from edgetrain.sdk.arguments import Given, is_model, task_and_data
+        from edgetrain.sdk.arguments import Given, is_model, refuse_unnamed, task_and_data
         from edgetrain.sdk.client_data import columns_now
         from edgetrain.sdk.importing import import_task
         from edgetrain.support.random_state import random_state_kept
 
         session, reporter = self._session, self._session.reporter
+        refuse_unnamed(_unnamed, 'import_data(keras_model, name="mine"')
         if name is None and is_model(task):
             raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
         tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}

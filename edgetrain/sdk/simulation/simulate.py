@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Unpack, cast
+from typing import Any, Never, Unpack, cast
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound
@@ -18,7 +18,7 @@ from edgetrain.reporting.page import report
 from edgetrain.reporting.reading import read_facts
 from edgetrain.rounds.run_loop import execute_run
 from edgetrain.rounds.shared import RoundStores, read_spec
-from edgetrain.sdk.arguments import Given, task_and_data
+from edgetrain.sdk.arguments import Given, refuse_unnamed, task_and_data
 from edgetrain.sdk.federation import Federation
 from edgetrain.sdk.importing import build_for, import_task
 from edgetrain.sdk.outputs import Outputs
@@ -44,7 +44,7 @@ OUTPUTS = Outputs("data", "runs", "models", "ledger", "simulation")
 
 def simulate(
     task: TaskLike,
-    *,
+    *_unnamed: Never,
     data: DataLike | None = None,
     test: TestLike | None = None,
     clients: int | None = None,
@@ -96,6 +96,7 @@ def simulate(
         >>> result.keras_model().predict(test_x, verbose=0).shape
         (297, 10)
     """
+    refuse_unnamed(_unnamed, "simulate(keras_model")
     reporter = reporter_of(progress) if say is None else Notes(say)
     run_options = {**options, "seed": seed, "strategy": strategy}
     if compose("checked", run_options, metric="loss").devices:  # all options are checked before the task is built

@@ -32,7 +32,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         path = tmp_path / "checkout" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
-    monkeypatch.setattr(module, "_node_environment", lambda: dict(os.environ))
+    monkeypatch.setattr(module, "node_environment", lambda: dict(os.environ))
     return tmp_path / "checkout"
 
 

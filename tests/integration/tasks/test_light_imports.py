@@ -20,7 +20,9 @@ def loaded(program: str, *arguments: str) -> list[str]:
 
 
 def test_tasks_are_listed_without_their_libraries():
-    assert loaded("from edgetrain.tasks import building, registry, splits; registry.get_task('digits').models()") == []
+    program = "from edgetrain.tasks import partition, registry; from edgetrain.tasks.compiler import building;"
+    program += "registry.get_task('digits').models()"
+    assert loaded(program) == []
 
 
 def test_the_runtime_is_imported_without_litert():
@@ -38,7 +40,7 @@ def test_a_build_from_the_cache_needs_no_tensorflow(tmp_path):
     built = BuiltProgram(task.name, "cnn", built_programs.program_id_of(files), spec, files)
     built_programs.write_entry(tmp_path / task.name / built_programs.entry_key(task, "cnn"), built)
     program = (
-        "import sys; from pathlib import Path; from edgetrain.tasks import building, registry;"
+        "import sys; from pathlib import Path; from edgetrain.tasks import registry; from edgetrain.tasks.compiler import building;"
         "built = building.load_or_build(registry.get_task('digits'), cache=Path(sys.argv[1]));"
         f"assert built.program_id == {built.program_id!r}"
     )

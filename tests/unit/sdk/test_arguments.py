@@ -96,3 +96,8 @@ def test_columns_keep_the_order_of_the_earlier_data():
 def test_a_wrong_argument_gets_a_sentence(given, words):
     with pytest.raises(EdgetrainError, match=re.escape(words)):
         read(**given)
+
+
+def test_data_without_their_name_get_a_right_call():
+    with pytest.raises(EdgetrainError, match=re.escape("expected simulate(keras_model, data=(x, y))")):
+        edgetrain.simulate("digits", X, Y)
