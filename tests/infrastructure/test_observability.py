@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable
 from typing import Any
 
 import pytest
@@ -14,7 +14,7 @@ from edgetrain.errors import UsageError
 from edgetrain.support.telemetry import COLD_START, KINDS
 from stacks.project import PROJECT
 from tests.infrastructure.conftest import synthesise
-from tests.infrastructure.reading import EDGE, FEDERATED, OBSERVABILITY, Assembly, text
+from tests.infrastructure.reading import CENTRAL, EDGE, FEDERATED, OBSERVABILITY, Assembly, text
 from tests.infrastructure.test_functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES
 
 TOPIC = "arn:aws:sns:eu-central-1:123456789012:alarms"
@@ -52,19 +52,23 @@ WATCHED = {
 }
 
 
-def longest(functions: Mapping[str, tuple[Any, ...]], first: int = 0) -> str:
-    """CloudWatch supports ten metrics in one alarm."""
-    parts = [f"{state[0].lower()}{state[1:]} / {seconds * 1000}" for state, (_, seconds, *_) in functions.items()]
-    return f"100 * MAX([{', '.join(parts[first : first + 10])}])"
+def expressions(assembly: Assembly) -> dict[str, str]:
+    """Return the expected expressions, with the deployed timeouts."""
 
+    def longest(stack: str, states: Iterable[str], first: int = 0) -> str:
+        """CloudWatch supports ten metrics in one alarm."""
+        functions = assembly.resources(stack, "AWS::Lambda::Function")
+        seconds = {state: functions[f"{state}Function"]["Properties"]["Timeout"] for state in states}
+        parts = [f"{state[0].lower()}{state[1:]} / {limit * 1000}" for state, limit in seconds.items()]
+        return f"100 * MAX([{', '.join(parts[first : first + 10])}])"
 
-EXPRESSIONS = {
-    "UpdatesRefused": "100 * FILL(refused, 0) / (FILL(refused, 0) + updates)",
-    "DurationNearLimit": longest(FUNCTIONS),
-    "DurationNearLimit1": longest(FUNCTIONS, 10),
-    "TrainingDurationNearLimit": longest(CENTRAL_FUNCTIONS),
-    **{f"{task}ScoresDrifted": "ANOMALY_DETECTION_BAND(m0, 3)" for task in SERVED},
-}
+    return {
+        "UpdatesRefused": "100 * FILL(refused, 0) / (FILL(refused, 0) + updates)",
+        "DurationNearLimit": longest(FEDERATED, FUNCTIONS),
+        "DurationNearLimit1": longest(FEDERATED, FUNCTIONS, 10),
+        "TrainingDurationNearLimit": longest(CENTRAL, CENTRAL_FUNCTIONS),
+        **{f"{task}ScoresDrifted": "ANOMALY_DETECTION_BAND(m0, 3)" for task in SERVED},
+    }
 
 
 def alarms_of(assembly: Assembly) -> dict[str, dict[str, Any]]:
@@ -98,7 +102,7 @@ def test_what_is_watched(aws: Assembly) -> None:
 
 def test_what_is_watched_of_several_metrics(aws: Assembly) -> None:
     found = {name: alarm["Metrics"] for name, alarm in alarms_of(aws).items() if "Metrics" in alarm}
-    assert {name: metrics[0]["Expression"] for name, metrics in found.items()} == EXPRESSIONS
+    assert {name: metrics[0]["Expression"] for name, metrics in found.items()} == expressions(aws)
     for metrics in found.values():
         assert len(metrics) - 1 <= 10, "CloudWatch takes no more in one alarm"
     # The states in their order, each relative to its own limit.
