@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 import requests
 
-from edgetrain.contracts import ClientSettings
+from edgetrain.contracts import ClientSettings, NumberFormat, RoundTerms
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.runtime.program import TrainingProgram
@@ -55,40 +55,18 @@ def worker(site):
 
 
 def ticket() -> dict:
-    file = {"name": "", "url": "", "sha256": "ab" * 32, "size": 0}
-    settings = {
-        "epochs": SETTINGS.epochs,
-        "steps": None,
-        "batchSize": SETTINGS.batch_size,
-        "fullBatch": False,
-        "shuffle": True,
-        "optimizer": SETTINGS.optimizer,
-        "learningRate": SETTINGS.learning_rate,
-        "proximalMu": 0,
-        "clipNorm": None,
-    }
-    bounds = {
-        "maxAbsDelta": 1e9,
-        "maxSummed": 1e12,
-        "maxExamples": 100,
-        "maxUpdateNorm": None,
-        "keepsStatistics": False,
-    }
-    return {
-        "ticket": "t",
-        "roundId": "r",
-        "runId": "layers",
-        "round": ROUND,
-        "client": CLIENT,
-        "seed": SEED,
-        "program": file,
-        "spec": file,
-        "weights": file,
-        "settings": settings,
-        "seconds": 60,
-        "heartbeatSeconds": 20,
-        **bounds,
-    }
+    """Return the part of a ticket that the worker reads."""
+    terms = RoundTerms(
+        run_id="layers",
+        round=ROUND,
+        task="layers",
+        settings=SETTINGS,
+        number_format=NumberFormat(cohort_size=1, max_abs_delta=1024, max_examples=128, fraction_bits=24),
+        max_examples=100,
+        max_update_norm=None,
+        seed=SEED,
+    )
+    return {**terms.model_dump(mode="json"), "client": CLIENT, "weights": {"sha256": "ab" * 32}}
 
 
 @pytest.mark.parametrize("case", SAMPLE)

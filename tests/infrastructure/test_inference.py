@@ -15,7 +15,7 @@ IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
 
 def synthesise(folder: Path, **context: str) -> Assembly:
     """Synthesise only storage and endpoints."""
-    from edgetrain.cdk import nag
+    from stacks import nag
     from stacks.application import make_app
     from stacks.inference import InferenceStack
     from stacks.serving import serving_of

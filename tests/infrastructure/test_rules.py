@@ -155,7 +155,7 @@ def test_a_finding_without_a_reason_fails_the_synth(tmp_path: Path) -> None:
     from aws_cdk import Stack
     from aws_cdk import aws_s3 as s3
 
-    from edgetrain.cdk import nag
+    from stacks import nag
     from stacks.application import make_app
 
     app = make_app(outdir=str(tmp_path))

@@ -34,6 +34,7 @@ CDK = PROJECT / "node_modules" / ".bin" / "cdk"
 COPIED = (
     "app.py",
     "cdk.json",
+    "package.json",
     "package-lock.json",
     "LICENSE",
     "edgetrain",

@@ -42,13 +42,18 @@ def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
         assert synth.communicate() == ("", "")
         embedded.deploy(running.endpoint, folder / "assembly", print, only=STACKS)
         connection = Connection.embedded(running.endpoint)
-        yield Account(connect(connection), on_the_instance(connection), edgetrain.connect(data_dir=running.data_dir))
+        yield Account(
+            connect(connection),
+            on_the_instance(connection, folder / "config"),
+            edgetrain.connect(data_dir=running.data_dir),
+        )
     finally:
         process.stop(running.data_dir)
 
 
-def on_the_instance(connection: Connection) -> dict[str, str]:
-    """Return the AWS environment of the instance: a session of its role."""
+def on_the_instance(connection: Connection, config: Path) -> dict[str, str]:
+    """Return the AWS environment of the instance: a session of its role, with the embedded cloud in place of AWS."""
+    config.write_text(f"[default]\nendpoint_url = {connection.endpoint}\n")
     name = read_outputs(connection)["NotebookInstanceName"]
     instance = connection.client("sagemaker").describe_notebook_instance(NotebookInstanceName=name)
     role = instance["RoleArn"]
@@ -57,7 +62,7 @@ def on_the_instance(connection: Connection) -> dict[str, str]:
     connection.client("iam").update_assume_role_policy(RoleName=role.rsplit("/", 1)[-1], PolicyDocument=document)
     session = connection.client("sts").assume_role(RoleArn=role, RoleSessionName="notebook")["Credentials"]
     return {
-        "AWS_ENDPOINT_URL": str(connection.endpoint),
+        "AWS_CONFIG_FILE": str(config),
         "AWS_DEFAULT_REGION": str(connection.region),
         "AWS_ACCESS_KEY_ID": session["AccessKeyId"],
         "AWS_SECRET_ACCESS_KEY": session["SecretAccessKey"],

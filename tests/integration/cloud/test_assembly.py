@@ -26,6 +26,8 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     for name, text in {
         "app.py": APP,
         "cdk.json": "{}",
+        "package.json": '{"name": "edgetrain"}',
+        "stacks/federated.py": "",
         "edgetrain/cdk/storage.py": "",
         "edgetrain/keys.py": "",
     }.items():

@@ -12,11 +12,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from edgetrain.cli import console
 from edgetrain.datasets import public
 from edgetrain.datasets.download import downloaded
 from edgetrain.errors import DatasetUnavailable
 from edgetrain.sdk.data_options import DataOptions
-from edgetrain.sdk.reporter import reporter_of
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.box_sets import write_files
 from tests.unit.fakes.public import small_dataset
@@ -67,7 +67,7 @@ def origin(tmp_path, monkeypatch):
 def test_the_option_downloads_once(origin, monkeypatch, capsys):
     monkeypatch.setitem(public.DATASETS, "bccd", origin.dataset)
     for _ in range(2):
-        source = DataOptions(dataset="bccd").data(get_task("detection"), 0, reporter_of(True))
+        source = DataOptions(dataset="bccd").data(get_task("detection"), 0, console)
         assert [len(part.y) for part in source if part.held_out] == [1]
     assert origin.paths == [f"/BCCD_Dataset/archive/{public.BCCD.commit}.tar.gz", "/moved"]
     printed = capsys.readouterr().err

@@ -7,6 +7,7 @@ import pytest
 from edgetrain.datasets import public
 from edgetrain.errors import DatasetUnavailable, UsageError
 from edgetrain.sdk.data_options import DataOptions
+from edgetrain.sdk.reporter import reporter_of
 from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.box_sets import coco, voc, write_files
 from tests.unit.fakes.public import small_dataset
@@ -15,7 +16,7 @@ OWN_COPY = "Using your own copy"
 
 
 def source(name="bccd", task="detection"):
-    return DataOptions(dataset=name).data(get_task(task), 0)
+    return DataOptions(dataset=name).data(get_task(task), 0, reporter_of(True))
 
 
 @pytest.fixture

@@ -58,7 +58,8 @@ def test_the_image_has_every_project_module_that_its_program_imports() -> None:
     held = {path.relative_to(ROOT) for pattern in CONTEXT for path in ROOT.glob(pattern)}
     missing = set()
     for name, file in imported(CONTEXT):
-        if name.split(".")[0] in OURS:
+        # The public names are imported for type checkers only.
+        if name.split(".")[0] in OURS and (file != "edgetrain/__init__.py" or name == "edgetrain.moved"):
             path = Path(*name.split("."))
             if path.with_suffix(".py") not in held and path / "__init__.py" not in held:
                 missing.add((name, file))

@@ -266,11 +266,11 @@ def test_every_source_of_the_key_exists():
 def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     """Otherwise the cache would return an earlier program after an upgrade."""
     # These modules find tasks, check and store programs, or report errors: they do not change a program's bytes.
-    without_effect = {"contracts", "errors", "installation", "keys", "limits", "user_cache"}
+    without_effect = {"contracts", "errors", "support.installation", "keys", "limits", "support.user_cache"}
     without_effect |= {"runtime.engines", "runtime.examples", "runtime.program", "federated.input_sentences"}
-    without_effect |= {"reading.source_lines", "tasks.built_programs", "tasks.own", "tasks.silence"}
+    without_effect |= {"text.source_lines", "tasks.compiler.built_programs", "tasks.own", "tasks.silence"}
     # These find and pack the pretrained detector, whose checksum is in tasks/objects.py.
-    without_effect |= {"application.files", "application.npm", "archives"}
+    without_effect |= {"deployment.files", "deployment.npm", "support.archives"}
     root = Path(built_programs.edgetrain.__file__).parent
     files = (path.relative_to(root.parent) for part in built_programs.SOURCES for path in root.glob(part))
     sources = {".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.suffix == ".py"}
