@@ -9,8 +9,6 @@ import pytest
 
 import edgetrain
 from edgetrain.deployment import embedded, process
-from edgetrain.deployment.packaging.layers import build_layers
-from edgetrain.deployment.targets import make_target
 from edgetrain.sdk.connection import Connection
 from edgetrain.sdk.federation import Federation, connect
 from edgetrain.sdk.models import find_model
@@ -35,7 +33,8 @@ class Account:
 @pytest.fixture(scope="module")
 def account(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Account]:
     folder = tmp_path_factory.mktemp("account")
-    build_layers(make_target("host"), PROJECT)  # this may use the network, and the synthesis must not
+    # This builds the layers, which the next synthesis must not download, and the container images that the cloud can run.
+    embedded.assembly(PROJECT / "build" / "assembly", print)
     synth = start_app(folder / "assembly", target="host", notebook_instance_type="ml.t3.medium")
     running = process.start(folder / "cloud", port=0)
     try:
