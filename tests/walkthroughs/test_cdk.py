@@ -171,7 +171,8 @@ def _changed(deployer: Deployer) -> None:
     deployer.change()
     result = deployer.cdk("diff")
     changed = [line.split() for line in result.splitlines() if line.startswith(("[~]", "[+]", "[-]"))]
-    assert [words[:3] for words in changed] == [["[~]", "AWS::Lambda::Function", "StartRunFunction/Function"]], result
+    expected = ["[~]", "AWS::Lambda::Function", "Default/StartRunFunction/Function"]
+    assert [words[:3] for words in changed] == [expected], result
     deployer.cdk("deploy", "--all", "--require-approval", "never", "--app", "cdk.out")
     after = deployer.player()
     assert after.federation.outputs == before.federation.outputs
