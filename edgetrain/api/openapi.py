@@ -20,7 +20,7 @@ from edgetrain.api.messages import ErrorReply, GatewayReply
 from edgetrain.api.openapi_errors import GATEWAY, JSON, Json, header, refusal, refusals
 from edgetrain.api.queries import TASK, VERSION
 from edgetrain.api.routes import ROUTES, ApiRoute, Reply
-from edgetrain.contracts import scopes
+from edgetrain.contracts import Availability, scopes
 
 #: Placeholder in the documentation's copy: a deployed API inserts its own URL.
 SIGN_IN_URL: Final = "https://DOMAIN.auth.REGION.amazoncognito.com"
@@ -169,6 +169,10 @@ def _parameters(route: ApiRoute) -> list[Json]:
     if route.query is not None:
         for name, schema in properties_of(route.query).items():
             field = route.query.model_fields[name]
+            if (
+                name in Availability.model_fields and not field.is_required()
+            ):  # a client may send unknown values as null
+                schema = {**schema, "type": [schema["type"], "null"]}
             described = {
                 "name": name,
                 "in": "query",
