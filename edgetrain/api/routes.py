@@ -88,7 +88,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Detect objects in a picture",
         {
             200: Reply(
-                "The detections, best first; empty if there are none",
+                "The detections, sorted by score from high to low. The list may be empty",
                 Annotated[list[messages.Prediction], Field(min_length=1, max_length=1)],
                 {
                     "X-Picture-Id": "Id of the stored picture; absent if pictures are not stored",

@@ -1,4 +1,4 @@
-"""What the parts of a `Deployment` share: its connection, which is made on first use, and the tasks that it has imported."""
+"""The state of a `Deployment`: a lazy connection, and the tasks that this program imported."""
 
 import os
 from collections.abc import Callable

@@ -41,7 +41,7 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
 
 
 def _saved_model(task: Task) -> dict[str, bytes]:
-    """Return a task's file for a model in memory, with the model. There is none if another process could not load it."""
+    """Save an in-memory model with a task file that loads it. Return no files if Keras cannot save and reload the model."""
     import keras
 
     from edgetrain.tasks.compiler.building import INITIAL_SEED
@@ -52,11 +52,8 @@ def _saved_model(task: Task) -> dict[str, bytes]:
         try:
             seeded(next(iter(task.models().values())), INITIAL_SEED).save(path)
             keras.models.load_model(path)
-        except (
-            NotImplementedError,
-            TypeError,
-            ValueError,
-        ):  # its own layers or functions; `prepare_job` asks for a file then
+        except (NotImplementedError, TypeError, ValueError):
+            # Keras raises these for custom layers and functions. `prepare_job` then asks the user for a task file.
             return {}
         source = f"import keras\n\nname = {task.name!r}\nlabels = {task.labels!r}\nmodel = keras.models.load_model({MODEL!r})\n"
         return {f"{SOURCES}/{MODEL}": path.read_bytes(), f"{SOURCES}/task.py": source.encode(), ENTRY: b"task.py"}

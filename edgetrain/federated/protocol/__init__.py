@@ -1,1 +1,1 @@
-"""What a round and its clients agree on (docs/protocol.md): its terms, the features that they require, and the formats of updates."""
+"""The protocol between a round and its clients: terms, required features and update formats (docs/protocol.md)."""
