@@ -33,6 +33,9 @@ COLLECTIONS: Final = (2000, 10, 50)
 START_SECONDS: Final = 300.0
 STOP_SECONDS: Final = 15.0
 LOOK_SECONDS: Final = 0.02
+SIGNAL_SECONDS: Final = 0.2
+#: How long a start waits for the lock: a killed cloud holds it until its last thread has ended.
+LOCK_SECONDS: Final = 10.0
 #: Environment variable with the descriptor to which the child writes one line of JSON: its URLs, or the reason for its failure.
 REPORT_FD: Final = "LOCALCLOUD_REPORT"
 #: glibc otherwise keeps freed memory in separate arenas for the server's many threads: 15 MB.
@@ -278,9 +281,9 @@ class _Signals:
 
     @staticmethod
     def wait() -> None:
-        """Wait for a signal."""
+        """Wait for a signal. `signal.pause` would miss one that another thread receives."""
         while True:
-            signal.pause()
+            time.sleep(SIGNAL_SECONDS)
 
 
 @contextmanager
@@ -299,12 +302,17 @@ def _only_one(data_dir: Path) -> Iterator[None]:
     """Lock the data directory, or raise `CloudAlreadyRunning`. The lock is released when the process ends, for whatever reason."""
     import fcntl
 
+    end = time.monotonic() + LOCK_SECONDS
     with (data_dir / LOCK_FILE).open("w") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:
-            _refuse_second(data_dir)
-            raise CloudAlreadyRunning(f"an embedded cloud is starting or stopping on {data_dir}") from error
+        while True:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                break
+            except OSError as error:
+                _refuse_second(data_dir)
+                if time.monotonic() >= end:
+                    raise CloudAlreadyRunning(f"an embedded cloud is starting or stopping on {data_dir}") from error
+            time.sleep(LOOK_SECONDS)
         yield
 
 

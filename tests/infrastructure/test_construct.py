@@ -1,6 +1,7 @@
 """`FederatedTraining` in applications that are not ours."""
 
 import json
+from pathlib import Path
 
 import pytest
 from aws_cdk import App, Stack
@@ -71,7 +72,8 @@ def test_every_prop_reaches_its_resources(stack):
     ]
     encrypted += of_type(artifact.template, "DynamoDB::Table").values()
     assert [key.key_arn in json.dumps(one) for one in encrypted] == [True] * (2 + 13 + 1)
-    assert any("encryption_key is imported" in str(message.entry.data) for message in artifact.messages)
+    # `artifact.messages` fails unless jsii has loaded the schema's types before.
+    assert "encryption_key is imported" in Path(stack.node.root.outdir, "Shop.metadata.json").read_text()
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,8 @@ SPARE_THREADS: Final = 4
 #: Time for requests in progress when the container is stopped. (SageMaker kills it after 30 seconds.)
 STOP_SECONDS: Final = 25
 BACKLOG: Final = 128
+#: How often the main thread wakes. A signal that another thread receives does not wake it, and only it runs the handler.
+SIGNAL_SECONDS: Final = 0.2
 
 
 def serve_until_stopped(
@@ -48,7 +50,8 @@ def serve_until_stopped(
     thread = threading.Thread(target=server.serve, name="server", daemon=True)
     thread.start()
     on_ready()
-    stopping.wait()
+    while not stopping.wait(SIGNAL_SECONDS):
+        pass
     server.stop()
     thread.join()
 

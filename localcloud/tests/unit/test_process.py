@@ -1,5 +1,6 @@
 """Find a cloud by its pid file in all of its states."""
 
+import fcntl
 import json
 import os
 import subprocess
@@ -68,3 +69,16 @@ def test_a_second_start_is_refused(tmp_path):
     write(tmp_path)
     with pytest.raises(CloudAlreadyRunning, match=f"process {os.getpid()}"):
         process.start(tmp_path)
+
+
+def test_a_start_waits_for_the_lock_of_a_cloud_that_is_ending(tmp_path, monkeypatch):
+    """A killed process counts as gone while its other threads still hold its files."""
+    with (tmp_path / process.LOCK_FILE).open("w") as dying:
+        fcntl.flock(dying, fcntl.LOCK_EX)
+        with monkeypatch.context() as impatient:
+            impatient.setattr(process, "LOCK_SECONDS", 0)
+            with pytest.raises(CloudAlreadyRunning, match="starting or stopping"), process._only_one(tmp_path):
+                pass
+        monkeypatch.setattr(process.time, "sleep", lambda _: dying.close())
+        with process._only_one(tmp_path):
+            assert dying.closed

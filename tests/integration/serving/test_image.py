@@ -9,12 +9,14 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
-import threading
 import venv
 from collections.abc import Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 import requests
@@ -138,19 +140,20 @@ def test_nothing_of_the_checkout_or_of_tensorflow_is_in_it(image, container, pho
 
 def test_what_is_under_way_is_answered_before_it_ends(container, photograph):
     """SageMaker and Docker send SIGTERM."""
-    answers: list[int] = []
-    callers = [
-        threading.Thread(target=lambda: answers.append(container.invoke(photograph).status_code)) for _ in range(8)
-    ]
-    for caller in callers:
-        caller.start()
-    eventually(lambda: answers, "one is answered")
-    container.process.send_signal(signal.SIGTERM)
-    for caller in callers:
-        caller.join()
+    head = f"POST /invocations HTTP/1.1\r\nHost: model\r\nContent-Type: image/jpeg\r\nContent-Length: {len(photograph)}\r\n"
+    with ExitStack() as stack:
+        address = LOOPBACK, urlsplit(container.url).port
+        callers = [stack.enter_context(socket.create_connection(address, timeout=60)) for _ in range(8)]
+        for caller in callers:  # `100 Continue` shows that the server has begun with a request
+            caller.sendall(f"{head}Expect: 100-continue\r\n\r\n".encode())
+            assert caller.recv(100).startswith(b"HTTP/1.1 100 ")
+        container.process.send_signal(signal.SIGTERM)
+        for caller in callers:
+            caller.sendall(photograph)
+        answers = [caller.recv(100_000)[:12] for caller in callers]
     output, _ = container.process.communicate(timeout=30)
     assert container.process.returncode == 0
-    assert answers == [200] * len(callers)
+    assert answers == [b"HTTP/1.1 200"] * len(callers)
     lines = [json.loads(line) for line in output.splitlines() if line.startswith("{")]
     assert [lines[0]["event"], lines[-1]["event"]] == ["ready", "stopped"]
     assert sum(line["event"] == "invocation" for line in lines) == len(callers)
