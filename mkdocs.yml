@@ -72,7 +72,7 @@ nav:
       - docs/feedback.md
       - docs/api.md
       - web/README.md
-  - Data and models: [docs/data.md, docs/model_files.md, docs/shakespeare.md]
+  - Data and models: [docs/data.md, docs/tables.md, docs/keras.md, docs/model_files.md, docs/shakespeare.md]
   - Operate:
       - docs/deploying.md
       - docs/construct.md

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from edgetrain.moved import accept_earlier_names
 
 if TYPE_CHECKING:
-    from edgetrain import contracts, errors
+    from edgetrain import contracts, errors, tables
     from edgetrain.contracts import ClientSettings, TensorSpec
     from edgetrain.datasets.sources import ClientPart, ClientSource
     from edgetrain.federated.run_options import RunOptions
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.public.deployment import Deployment
     from edgetrain.sdk.public.detection import LocalDetector, draw, generate_scene
     from edgetrain.sdk.public.partitions import partition
+    from edgetrain.sdk.public.predictions import Predictions, predict
     from edgetrain.sdk.public.results import Result
     from edgetrain.sdk.public.runs import Run, Training
     from edgetrain.sdk.simulation.simulate import simulate
@@ -38,6 +39,7 @@ __all__ = [
     "Examples",
     "LocalDetector",
     "PhotographDetection",
+    "Predictions",
     "Result",
     "Run",
     "RunOptions",
@@ -53,7 +55,9 @@ __all__ = [
     "generate_scene",
     "get_task",
     "partition",
+    "predict",
     "simulate",
+    "tables",
     "up",
 ]
 
@@ -61,6 +65,8 @@ __all__ = [
 _MODULES: Final = {
     "simulate": "sdk.simulation.simulate",
     "partition": "sdk.public.partitions",
+    "predict": "sdk.public.predictions",
+    "Predictions": "sdk.public.predictions",
     "connect": "sdk.public.connecting",
     "up": "sdk.public.connecting",
     "down": "sdk.public.connecting",
@@ -82,7 +88,7 @@ _MODULES: Final = {
     "ClientPart": "datasets.sources",
     "get_task": "tasks.registry",
 }
-_SUBMODULES: Final = {"backbones": "tasks.backbones", "contracts": "contracts", "errors": "errors"}
+_SUBMODULES: Final = {"backbones": "tasks.backbones", "contracts": "contracts", "errors": "errors", "tables": "tables"}
 
 accept_earlier_names()
 

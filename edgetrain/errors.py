@@ -128,6 +128,10 @@ class LayerNotSupported(PermanentError):
     """A Keras layer, or one of its settings, cannot be trained. The message names the layer and its position."""
 
 
+class WorkerKilled(PermanentError):
+    """A process of a simulation was killed, most likely because memory ran out."""
+
+
 class ModelDiverged(PermanentError):
     """The model's outputs are NaN or infinite, most likely because the learning rate is too large."""
 

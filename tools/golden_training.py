@@ -47,6 +47,17 @@ SETTINGS: Final[tuple[dict[str, Any], ...]] = (
     {"epochs": 2, "clip_norm": 0.3},
     {"epochs": 2, "optimizer": "adam", "learning_rate": 0.01},
     {"batch_size": 33, "optimizer": "adam", "learning_rate": 0.01, "proximal_mu": 0.5, "clip_norm": 0.3},
+    {"epochs": 2, "learning_rate": 0.05, "momentum": 0.9, "weight_decay": 0.1},
+    {"epochs": 2, "learning_rate": 0.05, "momentum": 0.5, "nesterov": True},
+    {
+        "epochs": 2,
+        "optimizer": "adamw",
+        "learning_rate": 0.01,
+        "beta_1": 0.8,
+        "beta_2": 0.99,
+        "optimizer_epsilon": 0.001,
+    },
+    {"epochs": 2, "optimizer": "rmsprop", "learning_rate": 0.003, "momentum": 0.5},
 )
 #: How many numbers of a tensor the files contain.
 SAMPLES: Final = 12

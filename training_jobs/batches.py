@@ -27,20 +27,30 @@ Array = npt.NDArray[Any]
 
 
 def batches_of_epoch(
-    x: Array, y: Array, rows: Array, size: int, seed: int, epoch: int, *, pictures: bool, mirror: bool
+    x: Array,
+    y: Array,
+    rows: Array,
+    size: int,
+    seed: int,
+    epoch: int,
+    *,
+    pictures: bool,
+    mirror: bool,
+    weights: Array | None = None,
 ) -> Any:
     """Return batches of `size` from these rows, in a different order for each epoch; the last one is filled up with other rows.
 
-    Each `pictures` batch gets random changes, and with `mirror` half of the pictures are flipped horizontally.
+    Each `pictures` batch gets random changes, and with `mirror` half of the pictures are flipped horizontally. A batch has
+    its `weights` as a third part, if there are any.
     """
     order = _order(rows, size, np.random.default_rng([seed, epoch]))
     wanted = len(order)
     all_x, all_y = tf.constant(x), tf.constant(y)
 
-    def batch_of(number: Any, chosen: Any) -> tuple[Any, Any]:
+    def batch_of(number: Any, chosen: Any) -> tuple[Any, ...]:
         examples, labels = tf.cast(tf.gather(all_x, chosen), tf.float32), tf.gather(all_y, chosen)
         if not pictures:
-            return examples, labels
+            return examples, labels, *_weights_of(weights, chosen)
         return seen_differently(
             examples, labels, tf.stack([seed, epoch * wanted + tf.cast(number, tf.int32)]), mirror=mirror
         )
@@ -63,7 +73,15 @@ def with_views(pictures: Array, objects: Array, seed: int) -> tuple[Array, Array
 
 
 def batches_of_features(
-    seen: Seen, y: Array, shape: tuple[int, ...], examples: int, rows: Array, size: int, seed: int, epoch: int
+    seen: Seen,
+    y: Array,
+    shape: tuple[int, ...],
+    examples: int,
+    rows: Array,
+    size: int,
+    seed: int,
+    epoch: int,
+    weights: Array | None = None,
 ) -> Any:
     """Return the batches of `batches_of_epoch` with the features, of this `shape`, of a random view of each example.
 
@@ -73,11 +91,15 @@ def batches_of_features(
     order = _order(rows, size, rng)
     order = order + examples * rng.integers(len(y) // examples, size=len(order))
 
-    def batch_of(chosen: Any) -> tuple[Any, Any]:
+    def batch_of(chosen: Any) -> tuple[Any, ...]:
         features = tf.numpy_function(seen, [chosen], tf.float32)
-        return tf.ensure_shape(features, [size, *shape]), tf.gather(y, chosen)
+        return tf.ensure_shape(features, [size, *shape]), tf.gather(y, chosen), *_weights_of(weights, chosen)
 
     return tf.data.Dataset.from_tensor_slices(order.reshape(-1, size)).map(batch_of).prefetch(2)
+
+
+def _weights_of(weights: Array | None, chosen: Any) -> list[Any]:
+    return [] if weights is None else [tf.gather(weights, chosen)]
 
 
 def _order(rows: Array, size: int, rng: np.random.Generator) -> Array:

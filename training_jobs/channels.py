@@ -13,11 +13,13 @@ import safetensors
 import safetensors.numpy
 
 from edgetrain import keys
+from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.client_files import HoldOut
 from edgetrain.datasets.coco import CocoFolder
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, TrainingJobInvalid
 from edgetrain.runtime.labels import CHECKS
+from edgetrain.runtime.weighting import checked_weights
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.job_archive import use_archive
 from edgetrain.tasks.registry import get_task
@@ -34,13 +36,14 @@ PICTURES = "pictures"
 class Channel:
     """All examples of a channel, `x` [n, ...] and `y` [n, ...] in the task's format; `labels` are set if the data define them.
 
-    `corrected` are the numbers of the examples that come from feedback.
+    `corrected` are the numbers of the examples that come from feedback. `sample_weight` is set if the examples have weights.
     """
 
     x: Array
     y: Array
     labels: tuple[str, ...] = ()
     corrected: tuple[int, ...] = ()
+    sample_weight: Array | None = None
 
 
 def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
@@ -58,10 +61,13 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
     if not files:
         raise TrainingJobInvalid(f"channel {name!r} has no .safetensors file in {folder}")
     parts = [_read(path, task) for path in files]
-    x, y = np.concatenate([x for x, _ in parts]), np.concatenate([y for _, y in parts])
+    x, y = np.concatenate([part.x for part in parts]), np.concatenate([part.y for part in parts])
     if not len(x):
         raise TrainingJobInvalid(f"channel {name!r} has no examples")
-    return Channel(x, y)
+    weights = [part.sample_weight for part in parts if part.sample_weight is not None]
+    if 0 < len(weights) < len(parts):
+        raise TrainingJobInvalid(f"channel {name!r}: only some files have {SAMPLE_WEIGHT}: expected all or none")
+    return Channel(x, y, sample_weight=np.concatenate(weights) if weights else None)
 
 
 def with_room(channel: Channel, most: int) -> Channel:
@@ -135,7 +141,7 @@ def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     return Channel(x, y, collection.labels, corrected)
 
 
-def _read(path: Path, task: Task) -> tuple[Array, Array]:
+def _read(path: Path, task: Task) -> Channel:
     try:
         tensors: dict[str, Array] = safetensors.numpy.load_file(path)
     except (OSError, safetensors.SafetensorError) as error:
@@ -151,6 +157,7 @@ def _read(path: Path, task: Task) -> tuple[Array, Array]:
         raise TrainingJobInvalid(f"{path.name}: expected finite x")
     try:
         CHECKS[task.kind](f"{path.name}: y", y, len(task.labels))
-    except DataInvalid as error:
+        given, steps = tensors.get(SAMPLE_WEIGHT), wanted.shape if task.kind == "classification" else ()
+        return Channel(x, y, sample_weight=None if given is None else checked_weights(path.name, given, len(y), steps))
+    except (DataInvalid, DataFileInvalid) as error:
         raise TrainingJobInvalid(str(error)) from error
-    return x, y

@@ -16,7 +16,7 @@ from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
 from edgetrain.runtime.evaluation import threshold_of
-from edgetrain.tasks.base import Examples, Task
+from edgetrain.tasks.base import COMPILE, Examples, Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.building import licence_files
 from edgetrain.tasks.silence import quiet
@@ -99,10 +99,19 @@ def fit(
         train, held_out = split(len(data.y), wanted)
         validation = data.x[held_out], data.y[held_out]
     with quiet():
-        job = Learner(task, name, data.x, data.y, more_often(train, corrected), wanted)
+        job = Learner(task, name, data.x, data.y, more_often(train, corrected), wanted, data.sample_weight)
     job.begin_with(base)
+    if job.task.origins.get("optimizer") == COMPILE:
+        say("the model's compiled optimizer is for federated runs: this training uses Adam with its own settings")
     settings = {**wanted.model_dump(exclude={"max_seconds"}), "model": name}
-    identity = job_of(settings, data.x, data.y, *validation, *base.values())
+    identity = job_of(
+        settings,
+        data.x,
+        data.y,
+        *validation,
+        *base.values(),
+        *([] if data.sample_weight is None else [data.sample_weight]),
+    )
     kept = Checkpoints(checkpoints, identity)
     state, checkpoint = State(job=identity), kept.newest()
     limit = TimeLimit(wanted.max_seconds, time.time() if began is None else began)

@@ -14,9 +14,9 @@ from edgetrain.detection.centres import with_mirrored
 from edgetrain.errors import TrainingJobInvalid
 from edgetrain.runtime.evaluation import scores_of
 from edgetrain.runtime.features import Features, Seen
+from edgetrain.runtime.weighting import weighting_of
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.calls import build_model
-from edgetrain.tasks.compiler.building import program_spec
+from edgetrain.tasks.calls import built_model
 from training_jobs.hyperparameters import Hyperparameters
 
 #: Steps until the learning rate reaches its maximum, but at most a tenth of all steps.
@@ -33,11 +33,21 @@ class Learner:
     If the model begins with frozen layers, their output is computed once, and only the rest of the model is called in a step.
     """
 
-    def __init__(self, task: Task, name: str, x: Array, y: Array, rows: Array, wanted: Hyperparameters) -> None:
+    def __init__(
+        self,
+        task: Task,
+        name: str,
+        x: Array,
+        y: Array,
+        rows: Array,
+        wanted: Hyperparameters,
+        sample_weight: Array | None = None,
+    ) -> None:
         import keras
         import tensorflow as tf
 
         from edgetrain.tasks.compiler.exporting import seeded
+        from edgetrain.tasks.compiler.preparing import program_spec
         from edgetrain.tasks.tuning import TuningAdam, unfreeze
 
         tf.config.experimental.enable_op_determinism()
@@ -56,13 +66,17 @@ class Learner:
             """Compute the loss of a batch. The losses need its size; if Keras does not know it, it is one device's batch."""
             size = answers.shape[0] or wanted.batch_size
             shape = self.model.output_shape[1:]  # Keras drops the axis of a single column
-            return self._loss(tf.ensure_shape(labels, [size, *labels.shape[1:]]), tf.reshape(answers, [size, *shape]))
+            return self._loss.each(
+                tf.ensure_shape(labels, [size, *labels.shape[1:]]), tf.reshape(answers, [size, *shape]), self._steps
+            )
 
         def on_every_device() -> Any:
             with strategy.scope():
-                return build_model(task, name)
+                return built_model(task, name)
 
-        self.model = seeded(on_every_device, wanted.seed)
+        built = seeded(on_every_device, wanted.seed)
+        task = self.task = built.task
+        self.model = built.ready
         self._loss = self.model.loss
         #: The variables of pretrained layers that learn.
         self.tuned = unfreeze(self.model) if wanted.tune_backbone else []
@@ -71,6 +85,13 @@ class Learner:
             self._head = self.model if halves is None else halves.head
             self._head.compile(TuningAdam(rate, self.tuned, global_clipnorm=task.client.clip_norm), loss)
             self._head.optimizer.build(self._head.trainable_variables)
+        #: The steps of an example if each has its own weight or mask, which Keras applies.
+        self._steps = self.spec.steps if self.spec.weighted else ()
+        self._weights = (
+            weighting_of(y, self._steps, None, self.spec.class_weight, sample_weight).weights
+            if self.spec.weighted
+            else None
+        )
         front = None if halves is None else _interpreter(halves.front, self.spec)
         self._trained, self._measured = (Features(front, self.spec, limits.JOB_FEATURES_BYTES) for _ in range(2))
         #: The features and the labels of all views of the training examples.
@@ -102,13 +123,15 @@ class Learner:
         wanted, is_detector = self._wanted, self.spec.kind == "detection"
         epoch, mirror = (self._rows, self._size, wanted.seed, number), wanted.mirror and is_detector
         if self.spec.features is None:
-            batches = batches_of_epoch(self._x, self._y, *epoch, pictures=is_detector, mirror=mirror)
+            batches = batches_of_epoch(
+                self._x, self._y, *epoch, pictures=is_detector, mirror=mirror, weights=self._weights
+            )
         else:
             if self._views is None:
                 x, y = with_views(self._x, self._y, wanted.seed) if is_detector else (self._x, self._y)
                 self._views = self._trained.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
             seen, labels = self._views
-            batches = batches_of_features(seen, labels, self.spec.seen.shape, len(self._y), *epoch)
+            batches = batches_of_features(seen, labels, self.spec.seen.shape, len(self._y), *epoch, self._weights)
         return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
     def measured(self, part: str, x: Array, y: Array) -> dict[str, float]:
@@ -117,10 +140,11 @@ class Learner:
         answers, filled = self.answers(x), _filled(len(x), size)
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
-        losses = np.concatenate([np.asarray(self._loss(y[rows], answers[rows])) for rows in parts])
-        scores = {"loss": float(losses[: len(x)].mean())}
+        losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
+        counted = self._counted(x)
+        scores = {"loss": _mean(losses[: len(x)], counted)}
         if math.isfinite(scores["loss"]):
-            scores |= scores_of(self.spec, answers, y, self._own_metrics)
+            scores |= scores_of(self.spec, answers, y, self._own_metrics, counted)
         return {f"{part}_{name}": value for name, value in scores.items()}
 
     def answers(self, x: Array) -> Array:
@@ -129,10 +153,22 @@ class Learner:
         batches = (seen(rows).astype(np.float32) for rows in _filled(len(x), size).reshape(-1, size))
         return np.concatenate([np.asarray(self._head(batch, training=False)) for batch in batches])[: len(x)]
 
-    def _own_metrics(self, y: Array, answers: Array) -> dict[str, float]:
+    def _counted(self, x: Array) -> Array | None:
+        """Return which labels are not padding, or None if the model masks nothing."""
+        from keras.src.backend import get_keras_mask
+
+        if not self.spec.masked:
+            return None
+        batches = np.split(x.astype(np.float32), range(LOSSES_AT_ONCE, len(x), LOSSES_AT_ONCE))
+        return np.concatenate([np.asarray(get_keras_mask(self.model(batch, training=False))) for batch in batches])
+
+    def _own_metrics(self, y: Array, answers: Array, counted: Array | None) -> dict[str, float]:
         """Return the metrics that the task defines as functions."""
         own = self.model.own_metrics
-        return {name: float(np.mean(measure(y.astype(np.float32), answers))) for name, measure in own.items()}
+        return {
+            name: _mean(np.asarray(measure.each(y.astype(np.float32), answers, self._steps)), counted)
+            for name, measure in own.items()
+        }
 
     def tensors(self) -> dict[str, Array]:
         """Return everything that a step changes."""
@@ -145,15 +181,21 @@ class Learner:
 
     def without_optimiser(self) -> Any:
         """Return a model without the optimiser, which can be loaded anywhere: a saved optimiser would include our own loss."""
+        from edgetrain.tasks.copies import with_weights
+
         alone = type(self.model).from_config(self.model.get_config())
         if not alone.built:  # since Keras 3.16 the caller has to do this
             alone.build(self.model.input_shape)
-        alone.set_weights(self.model.get_weights())
+        with_weights(alone, self.model)
         alone.loss, alone.own_metrics = self._loss, self.model.own_metrics
         return alone
 
     def _variables(self) -> list[Any]:
         return [*self._head.variables, *self._head.optimizer.variables]
+
+
+def _mean(values: Array, counted: Array | None) -> float:
+    return float((values if counted is None else values[counted]).mean())
 
 
 def _filled(examples: int, size: int) -> Array:

@@ -19,6 +19,7 @@ from edgetrain.errors import TrainingJobFailed
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.building import chosen_model
 from edgetrain.tasks.registry import file_of, get_task
+from edgetrain.text.printable import shortened
 from training_jobs.folders import BASE_VARIABLE, JobFolders
 from training_jobs.hyperparameters import as_strings
 from training_jobs.local_channels import write_channels
@@ -75,7 +76,7 @@ def train_locally(
     }
     _lay_out(folders, chosen, source, as_strings({"task": named, "model": chosen_model(chosen, model), **settings}))
     for note in () if source is None else source.notes:
-        progress(note)
+        progress(shortened(note))
     started = time.monotonic()
     _run(folders, progress)
     trained = TrainedModel.model_validate_json((folders.model / keys.MANIFEST_FILE).read_bytes())

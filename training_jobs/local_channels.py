@@ -4,6 +4,7 @@ import shutil
 from pathlib import Path
 from typing import Final
 
+from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.detection.pictures import PNG, media_type
 from edgetrain.errors import DataFileInvalid
@@ -43,7 +44,10 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
 
 def _own_parts(task: Task) -> list[ClientPart]:
     data = load_examples(task)
-    return [ClientPart(task.name, False, data.x, data.y), ClientPart(task.name, True, data.test_x, data.test_y)]
+    return [
+        ClientPart(task.name, False, data.x, data.y, sample_weight=data.sample_weight),
+        ClientPart(task.name, True, data.test_x, data.test_y),
+    ]
 
 
 class _Channel:
@@ -56,7 +60,10 @@ class _Channel:
 
     def add(self, part: ClientPart) -> None:
         if not part.pictures:
-            (self._folder / f"{part.client}.safetensors").write_bytes(weights.encode({"x": part.x[:], "y": part.y}))
+            tensors = {"x": part.x[:], "y": part.y} | (
+                {} if part.sample_weight is None else {SAMPLE_WEIGHT: part.sample_weight}
+            )
+            (self._folder / f"{part.client or '_'}.safetensors").write_bytes(weights.encode(tensors))
             return
         (self._folder / PICTURES).mkdir(exist_ok=True)
         for picture in part.pictures:

@@ -71,10 +71,11 @@ def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> Non
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.freezing import freeze
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
+    from edgetrain.tasks.keras_files import check_keras_file
     from edgetrain.tasks.models import with_ending
 
     model, spec = fitted.model, fitted.spec
-    frozen = freeze(model, spec.model_copy(update={"features": None}))
+    frozen = freeze(model, spec.model_copy(update={"features": None, "weighted": False}))
     bodies = {keys.MODEL_FILE: frozen.program, FROZEN_GRAPH: frozen.graph, **fitted.licences}
     if spec.kind == "detection":
         bodies[keys.DETECTOR_FILE] = _json(detector_of(spec, model.output_shape[1], fitted.min_score))
@@ -88,6 +89,7 @@ def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> Non
         (folder / name).write_bytes(body)
     whole = with_ending(model, model.loss.ending)
     whole.save(folder / KERAS_FILE)
+    check_keras_file(folder / KERAS_FILE, whole, spec, frozen.program)
     whole.export(folder / SAVED_MODEL, verbose=False)
 
 

@@ -62,7 +62,7 @@ def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedM
     fitted = fit(
         task,
         name,
-        Examples(train.x, train.y, test.x, test.y),
+        Examples(train.x, train.y, test.x, test.y, train.sample_weight),
         wanted,
         folders.checkpoints,
         _say,
@@ -87,7 +87,7 @@ def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel
             )
     task = task.with_labels(labels) if labels else task
     if task.kind != "detection":
-        return task, channels
+        return task if channels[TRAIN].sample_weight is None else task.changed(weighted=True), channels
     most = max(channel.y.shape[1] for channel in channels.values())
     return task.with_objects(most), {name: with_room(channel, most) for name, channel in channels.items()}
 

@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.cli.numbers import share
 from edgetrain.federated.run_options import OPTIONS, RunOptions
-from edgetrain.sdk.data_options import DataOptions
+from edgetrain.sdk.data_options import READING, DataOptions
 from edgetrain.support.options import flag, option_of
 
 Command = Callable[..., None]
@@ -35,6 +35,11 @@ TaskName = Annotated[
 def with_data_options(command: Command) -> Command:
     """Give a command all data options in place of its parameter `options`, which receives `DataOptions`."""
     return _expanded(command, "options", DataOptions.__annotations__, DataOptions)
+
+
+def with_reading_options(command: Command) -> Command:
+    """Do the same with only the options that say how a table's file is read."""
+    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in READING}, DataOptions)
 
 
 def with_run_options(*names: str) -> Callable[[Command], Command]:
@@ -72,7 +77,7 @@ def _parameter(name: str, annotation: Any) -> inspect.Parameter:
     """Return Typer's form of an option. Its type is the first that Python takes, or text if a command line has no such values."""
     option, first = option_of(annotation), get_args(get_args(annotation)[0])[0]
     assert option is not None, name  # noqa: S101
-    is_typed = first in (int, float, bool, Path) or (isinstance(first, type) and issubclass(first, Enum))
+    is_typed = first in (int, float, bool, Path, list[str]) or (isinstance(first, type) and issubclass(first, Enum))
     settings: dict[str, Any] = {"parser": share} if option.is_share else {"min": option.least}
     info = typer.Option(
         *(option.flags or (flag(name),)),

@@ -271,6 +271,12 @@ class MetricSpread(Contract):
     p90: float
     worst: float
     worst_client: Identifier
+    undefined: int = Field(
+        default=0,
+        ge=0,
+        exclude_if=lambda count: not count,
+        description="Further clients, for which the metric is undefined, such as the recall without a positive example.",
+    )
 
 
 class RoundCost(Contract):

@@ -13,6 +13,7 @@ from edgetrain.contracts.tasks import (
     DataIndex,
     NormStatistics,
     OptimizerName,
+    OptimizerSettings,
     RunDefaults,
     Schedule,
     TaskSpec,
@@ -125,7 +126,7 @@ class StrategySettings(Contract):
         return self.name in ROBUST_RULES
 
 
-class ClientOverrides(Contract):
+class ClientOverrides(OptimizerSettings):
     """Client settings that override those of the task."""
 
     epochs: int | None = Field(default=None, ge=1, le=1000)
@@ -151,12 +152,7 @@ class ClientOverrides(Contract):
 
     def over(self, defaults: ClientSettings) -> ClientSettings:
         """Merge the user's settings into the task's. They override these, including task settings that would contradict them."""
-        given = {field: getattr(self, field) for field in self._given()}
-        if "epochs" in given:
-            given["steps"] = None
-        if given.keys() & {"epochs", "steps", "batch_size"}:
-            given.setdefault("full_batch", False)
-        return defaults.model_copy(update=given)
+        return defaults.changed({field: getattr(self, field) for field in self._given()})
 
     def _given(self) -> set[str]:
         return {field for field in type(self).model_fields if getattr(self, field) is not None}

@@ -1,6 +1,6 @@
 """Tasks, their training programs, and the data that clients train on."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, Final, Literal, Self, TypeVar
 
 from pydantic import AfterValidator, BaseModel, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
@@ -29,8 +29,22 @@ def _known(metric: str) -> str:
 #: Metrics of a model in addition to its loss (`edgetrain.contracts.metrics`).
 MetricName = Annotated[str, AfterValidator(_known)]
 
-#: The optimiser of a client. Clients keep no state, so `adam` starts anew in each round, except for `shared_moments`.
-OptimizerName = Literal["sgd", "adam"]
+#: The optimiser of a client. Clients keep no state, so it starts anew in each round, except for `shared_moments`.
+OptimizerName = Literal["sgd", "adam", "adamw", "rmsprop"]
+#: Optimiser -> its settings with their defaults. They are Keras's, except for the epsilon of `adam`, which is the paper's.
+OPTIMIZERS: Final[dict[OptimizerName, dict[str, float]]] = {
+    "sgd": {"momentum": 0.0, "nesterov": False, "weight_decay": 0.0},
+    "adam": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-8, "weight_decay": 0.0},
+    "adamw": {"beta_1": 0.9, "beta_2": 0.999, "optimizer_epsilon": 1e-7, "weight_decay": 0.004},
+    "rmsprop": {"beta_2": 0.9, "momentum": 0.0, "optimizer_epsilon": 1e-7, "weight_decay": 0.0},
+}
+#: Name of the weights of examples, in stored data and as a program's argument.
+SAMPLE_WEIGHT: Final = "sample_weight"
+#: Keys of `preprocessing` for a task that reads tables: the encoding of the inputs (`edgetrain.tables.Columns`), and the labels' column.
+TABLE_COLUMNS: Final = "table_columns"
+LABEL_COLUMN: Final = "table_label_column"
+#: A weight for each class, or `balanced`: each client weights its classes inversely to their frequency in its own data.
+ClassWeight = tuple[Annotated[float, Field(ge=0)], ...] | Literal["balanced"]
 #: Prefix of the tensors with Adam's second moments (`edgetrain.federated.moments`). No name of a weight has an empty part.
 MOMENTS: Final = "adam//"
 
@@ -78,7 +92,27 @@ class Schedule(Contract):
 SCHEDULE_FIELDS: Final = {"final": ("cosine",), "gamma": ("exponential", "step"), "every": ("step",)}
 
 
-class ClientSettings(Contract):
+def _optional(description: str, **bounds: Any) -> Any:
+    """Return a field that JSON has only if it is set."""
+    return Field(default=None, exclude_if=lambda value: value is None, description=description, **bounds)
+
+
+class OptimizerSettings(Contract):
+    """Settings of some optimisers (`edgetrain.runtime.optimizers`). Without a value, the optimiser's default applies."""
+
+    momentum: float | None = _optional("For sgd and rmsprop.", ge=0, lt=1)
+    nesterov: bool | None = _optional("For sgd with momentum.")
+    weight_decay: float | None = _optional(
+        "Each step shrinks the weights by this times the learning rate.", ge=0, le=100
+    )
+    beta_1: float | None = _optional("For adam and adamw: decay of the first moment.", ge=0, lt=1)
+    beta_2: float | None = _optional(
+        "For adam, adamw and rmsprop (Keras's rho): decay of the second moment.", ge=0, lt=1
+    )
+    optimizer_epsilon: float | None = _optional("For adam, adamw and rmsprop: Keras's epsilon.", gt=0)
+
+
+class ClientSettings(OptimizerSettings):
     """Training settings of a client (`edgetrain.runtime.program`, `edgetrain.runtime.steps`).
 
     A client trains for `epochs` epochs, for `steps` steps, or with `full_batch` for one step on all its data (FedSGD).
@@ -106,6 +140,35 @@ class ClientSettings(Contract):
         exclude_if=lambda wanted: not wanted,
         description="Adam's second moments are further tensors of the global model and of an update.",
     )
+
+    def changed(self, given: Mapping[str, Any]) -> Self:
+        """Return the settings with these values. Earlier settings that contradict them, or are for another optimiser, are removed."""
+        own = OPTIMIZERS[given.get("optimizer", self.optimizer)]
+        removed: dict[str, Any] = dict.fromkeys(OptimizerSettings.model_fields.keys() - own.keys())
+        if given.get("momentum") == 0:
+            removed["nesterov"] = None
+        if "epochs" in given:
+            removed["steps"] = None
+        if given.keys() & {"epochs", "steps", "batch_size"}:
+            removed["full_batch"] = False
+        return self.model_copy(update={**removed, **given})
+
+    @property
+    def of_optimizer(self) -> dict[str, float]:
+        """Return the settings of the optimiser, with its defaults."""
+        defaults = OPTIMIZERS[self.optimizer]
+        return {
+            name: default if getattr(self, name) is None else getattr(self, name) for name, default in defaults.items()
+        }
+
+    @property
+    def unusable(self) -> str | None:
+        """Return a sentence about a setting that the optimiser would ignore, or None."""
+        for name in OptimizerSettings.model_fields:
+            if getattr(self, name) is not None and name not in OPTIMIZERS[self.optimizer]:
+                owners = " or ".join(optimizer for optimizer, own in OPTIMIZERS.items() if name in own)
+                return f"{name} is set, and the optimizer is {self.optimizer}: expected the optimizer {owners}"
+        return "nesterov is true: expected a momentum, too" if self.nesterov and not self.momentum else None
 
 
 class RunDefaults(Contract):
@@ -160,6 +223,9 @@ class TaskSpec(Contract):
     `features` is set if the model begins with frozen layers. It describes their output for an example, which the program's steps take
     instead of `x`. `constants` is the number of parameters in such layers: they are part of the program, but of no update.
 
+    The steps of a `weighted` program take a weight for each label (`edgetrain.runtime.weighting`). `masked` is set if the model masks some
+    of its outputs as padding.
+
     `plan` describes the same program for the engine in C (`edgetrain.runtime.native`). Without it the program runs in LiteRT everywhere.
     """
 
@@ -186,6 +252,9 @@ class TaskSpec(Contract):
     plan: tuple[PlanStep, ...] = Field(default=(), exclude_if=lambda steps: not steps)
     run_defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
     training_defaults: TrainingDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
+    weighted: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    masked: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    class_weight: ClassWeight | None = Field(default=None, exclude_if=lambda weights: weights is None)
 
     @model_validator(mode="before")
     @classmethod
@@ -221,6 +290,11 @@ class TaskSpec(Contract):
     def seen(self) -> TensorSpec:
         """Return the tensor that a training step gets for an example."""
         return self.features or self.x
+
+    @property
+    def steps(self) -> tuple[int, ...]:
+        """Return the shape of an example's steps if each has its own class, otherwise ()."""
+        return self.y[0].shape if self.kind == "classification" else ()
 
     def exchanged(self, settings: ClientSettings) -> Self:
         """Return the spec of the global models and updates of a run with these settings: shared moments are further statistics."""
@@ -272,7 +346,8 @@ class PictureData(Contract):
 class Encoding(Contract):
     """The format of stored examples. A program that trains on them must have the same labels, in this order, and the same shapes.
 
-    `version` is that of the readers (`edgetrain.sdk.encoding`). `kind` is set if several labels or numbers are learned.
+    `version` is that of the readers (`edgetrain.sdk.encoding`). `kind` is set if several labels or numbers are learned, and `weighted` if
+    training examples have weights. `columns` is the checksum of a task's encoding of table columns.
     """
 
     version: int = Field(ge=1)
@@ -280,6 +355,8 @@ class Encoding(Contract):
     x: TensorSpec
     y: tuple[TensorSpec, ...]
     kind: Kind | None = Field(default=None, exclude_if=lambda kind: kind is None)
+    weighted: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    columns: Sha256 | None = Field(default=None, exclude_if=lambda digest: digest is None)
 
 
 class DataIndex(Contract):

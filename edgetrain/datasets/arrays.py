@@ -8,13 +8,16 @@ from typing import Any, ClassVar
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.datasets.client_parts import parts_of
 from edgetrain.datasets.owners import client_ids
+from edgetrain.datasets.remarks import Remarks
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource, checked_examples
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
 
-Arrays = tuple[npt.NDArray[Any], npt.NDArray[Any]]
+#: `x`, `y`, and perhaps the examples' weights.
+Arrays = tuple[npt.NDArray[Any], ...]
 
 
 class ArraySource(ClientSource):
@@ -26,8 +29,8 @@ class ArraySource(ClientSource):
         self, task: Task, clients: Mapping[str, Arrays], hold_out: HoldOut, columns: tuple[str, ...] = ()
     ) -> None:
         ids = client_ids(clients)
-        empty = [name for name, (x, y) in clients.items() if x.shape[:1] == y.shape[:1] == (0,)]
-        self.notes = [f"Skipped, because they have no examples: {listed(empty)}"] if empty else []
+        empty = self._empty = [name for name, (x, y, *_) in clients.items() if x.shape[:1] == y.shape[:1] == (0,)]
+        self.weighted = any(weights for _, _, *weights in clients.values())
         self._task, self._hold_out, self.columns = task, replace(hold_out, clients=len(clients)), columns
         self._clients = {ids[name]: clients[name] for name in sorted(clients, key=ids.__getitem__) if name not in empty}
 
@@ -44,12 +47,18 @@ class ArraySource(ClientSource):
 
     def __iter__(self) -> Iterator[ClientPart]:
         """See `ClientSource`."""
-        for client, arrays in self._clients.items():
-            x, y = checked_examples(self._task, f"client {client}", *arrays)
-            tested = self._hold_out.rows(client, len(y))
-            yield ClientPart(client, False, x[~tested], y[~tested])
-            if tested.any():
-                yield ClientPart(client, True, x[tested], y[tested])
+        remarks = Remarks()
+        for name in self._empty:
+            remarks.name("Skipped, because they have no examples", name)
+        for client, (x, y, *weights) in self._clients.items():
+            if self.weighted and not weights:
+                raise DataFileInvalid(
+                    f"client {client} has no weights: expected (x, y, sample_weight) for all clients, or for none"
+                )
+            yield from parts_of(
+                self._task, client, f"client {client}", (x, y, weights[0] if weights else None), self._hold_out, remarks
+            )
+        self.notes = remarks.sentences()
 
 
 class WithTestSet(ClientSource):
@@ -59,7 +68,7 @@ class WithTestSet(ClientSource):
 
     def __init__(self, task: Task, source: ClientSource, test: Arrays) -> None:
         self._source, self._test = source, checked_examples(task, "the test set", *test)
-        self.kind = source.kind  # type: ignore[misc]
+        self.kind, self.weighted = source.kind, source.weighted  # type: ignore[misc]
 
     def description(self) -> Mapping[str, Any]:
         """See `ClientSource`."""

@@ -8,9 +8,8 @@ import numpy.typing as npt
 
 from edgetrain.datasets.coco_file import Category
 from edgetrain.datasets.remarks import Remarks
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import Classes, plain
+from edgetrain.text.classes import Classes, listed, plain
 
 #: Programs' names for a category that is not a class.
 NOTHING: Final = frozenset({"background", "ignore"})

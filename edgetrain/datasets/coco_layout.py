@@ -9,8 +9,8 @@ from edgetrain.datasets.formats import COCO, format_of_file, refusal
 from edgetrain.datasets.picture_folder import TRIED, PictureFolder, path_of, shared_folder
 from edgetrain.datasets.remarks import Remarks
 from edgetrain.datasets.splits import WORDS, OwnSplit, split_of, words_of
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
+from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below, folders_in
 
 #: Words in the names of folders that hold pictures.

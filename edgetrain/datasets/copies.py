@@ -6,6 +6,8 @@ from typing import Any, Final
 
 import numpy.typing as npt
 
+from edgetrain.datasets.remarks import Remarks
+
 #: Names that Windows, macOS, browsers and people give to copies.
 COPY: Final = re.compile(r"\(\d+\)|(?:^|[\W_])(?:copy|copie|copia|kopie)(?:[\W_]|$)", re.IGNORECASE)
 #: Number of first examples that identify a file.
@@ -24,10 +26,8 @@ class Beginnings:
     def __init__(self) -> None:
         self._files: dict[bytes, str] = {}
 
-    def other_file(self, name: str, x: npt.NDArray[Any], y: npt.NDArray[Any]) -> str | None:
-        """Return an earlier file that begins with the same examples, unless too few differ to be conclusive."""
+    def look_at(self, name: str, x: npt.NDArray[Any], y: npt.NDArray[Any], remarks: Remarks) -> None:
+        """Add a remark if an earlier file begins with the same examples, unless too few differ to be conclusive."""
         first = [x[at].tobytes() + y[at].tobytes() for at in range(min(len(y), BEGINNING))]
-        if len({*first}) < BEGINNING:
-            return None
-        other = self._files.setdefault(b"".join(first), name)
-        return None if other == name else other
+        if len({*first}) == BEGINNING and (other := self._files.setdefault(b"".join(first), name)) != name:
+            remarks.name(f"Starts with the same examples as {other}; if it is a copy, they are used twice", name)

@@ -7,8 +7,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.arrays import Arrays
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
+from edgetrain.text.classes import listed
 
 
 def is_frame(value: object) -> bool:
@@ -63,11 +63,13 @@ def _numbers(where: str, frame: Any, columns: Sequence[str]) -> npt.NDArray[np.f
         column = frame.iloc[:, names.index(name)]
         if len(column) and column.dtype.kind not in "fiub":
             raise DataFileInvalid(
-                f"{where}: column {name!r} has the type {column.dtype}: expected numbers (encode or drop it, or name it as client_column=)"
+                f"{where}: column {name!r} has the type {column.dtype}: expected numbers for this model. Drop it, name it as "
+                "client_column=, or pass a new task's name in place of the model, which encodes it"
             )
         if column.isna().any():
             raise DataFileInvalid(
-                f"{where}: column {name!r} has no value in row {column.isna().idxmax()}: fill or drop it"
+                f"{where}: column {name!r} has no value in row {column.isna().idxmax()}: fill or drop it, or pass a new task's name in "
+                "place of the model"
             )
         parts.append(column.to_numpy(np.float32))
     return np.stack(parts, 1) if parts else np.empty((len(frame), 0), np.float32)

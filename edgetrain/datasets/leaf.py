@@ -15,9 +15,9 @@ from edgetrain import keys
 from edgetrain.datasets import leaf_text
 from edgetrain.datasets.leaf_samples import lists_of, read_samples
 from edgetrain.datasets.sources import MOST_EXAMPLES, ClientPart, ClientSource, checked_client
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
+from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_in
 from edgetrain.text.json_files import read_member, read_members
 from edgetrain.text.values import whole_of

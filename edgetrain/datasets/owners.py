@@ -1,13 +1,17 @@
-"""Derive client ids from the folders of pictures, and spread pictures without an owner."""
+"""Derive client ids from names, and spread examples without an owner."""
 
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
+import numpy.typing as npt
 
 from edgetrain import keys
+from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.errors import UsageError
+from edgetrain.tasks.partition import dirichlet, groups_of, iid
 
 SPREAD_SEED: Final = 0
 LONGEST: Final = 60
@@ -37,3 +41,29 @@ def spread(pictures: int, clients: Sequence[str]) -> list[str]:
     places = np.empty(pictures, np.int64)
     places[np.random.default_rng(SPREAD_SEED).permutation(pictures)] = np.arange(pictures) % len(clients)
     return [clients[place] for place in places.tolist()]
+
+
+def divided(
+    labels: npt.NDArray[Any], clients: int, alpha: float | None, hold_out: HoldOut
+) -> dict[str, npt.NDArray[np.int64]]:
+    """Return each client's rows: an even random part, or one by Dirichlet's `alpha`. A series, tested at its end, is cut into stretches.
+
+    Raises:
+        UsageError: there are too few examples, or alpha is invalid.
+    """
+    try:
+        parts = (
+            iid(len(labels), clients, hold_out.seed)
+            if alpha is None
+            else dirichlet(groups_of(labels), clients, alpha, hold_out.seed)
+        )
+    except ValueError as error:
+        raise UsageError(str(error)) from error
+    if hold_out.last and alpha is None:
+        parts = np.array_split(np.arange(len(labels)), clients)
+    return {numbered(number): np.sort(rows) for number, rows in enumerate(parts)}
+
+
+def numbered(number: int) -> str:
+    """Return the id of a client by its number, with at least three digits."""
+    return f"client-{number:03d}"

@@ -1,38 +1,35 @@
-"""Count what an import leaves out or changes, for the messages at its end."""
+"""Collect what an import leaves out or changes, for the messages at its end."""
 
 from collections import Counter
-from typing import Final
-
-#: How many names each remark lists.
-SHOWN: Final = 3
 
 
 class Remarks:
-    """Sentences with a number and the first names: `Boxes without area, left out: 2 (000000200365.jpg, 000000550395.jpg)`."""
+    """Sentences with the names that they concern: `Boxes without area, left out: 2 (000000200365.jpg, 000000550395.jpg)`."""
 
     def __init__(self) -> None:
         self._counts = Counter[str]()
-        self._names: dict[str, list[str]] = {}
+        self._names: dict[str, dict[str, None]] = {}
 
     def state(self, sentence: str) -> None:
         """Add a sentence that has no number and no names."""
-        self._names.setdefault(sentence, [])
+        self._names.setdefault(sentence, {})
 
     def add(self, remark: str, name: str, count: int = 1) -> None:
         """Count an occurrence in `name`."""
         self._counts[remark] += count
-        names = self._names.setdefault(remark, [])
-        if len(names) <= SHOWN and name not in names:
-            names.append(name)
+        self.name(remark, name)
+
+    def name(self, remark: str, name: str) -> None:
+        """Add a name to a remark that has no number."""
+        self._names.setdefault(remark, {})[name if name.isprintable() else repr(name)] = None
 
     def sentences(self) -> list[str]:
-        """Return the remarks in the order in which they first occurred."""
+        """Return the remarks in the order in which they first occurred, each with all its names."""
         return [
-            f"{remark}: {self._counts[remark]:,} ({_listed(names)})" if names else remark
+            f"{remark}: {self._counts[remark]:,} ({', '.join(names)})"
+            if remark in self._counts
+            else f"{remark}: {', '.join(names)}"
+            if names
+            else remark
             for remark, names in self._names.items()
         ]
-
-
-def _listed(names: list[str]) -> str:
-    shown = [name if name.isprintable() else repr(name) for name in names[:SHOWN]]
-    return ", ".join([*shown, "..."] if len(names) > SHOWN else shown)

@@ -14,7 +14,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import checked_examples as checked_examples
 
 #: Raised with every change after which a reader returns other examples for the same files: they are then stored as a new data set.
-ENCODING: Final = 8
+ENCODING: Final = 9
 #: A whole client is in memory while its numbers are Python objects: some 32 bytes each.
 MOST_EXAMPLES: Final = 10_000
 #: The `client` of a test part that belongs to none.
@@ -52,7 +52,7 @@ class ClientPart:
     """Some of one client's examples: `x` [n, ...] and `y` [n, ...], in the task's format. `held_out`: they are for testing.
 
     `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too. `validation`: they are a detector's
-    validation pictures, for neither training nor testing.
+    validation pictures, for neither training nor testing. `sample_weight` are the weights of training examples, if they have any.
     """
 
     client: str
@@ -61,6 +61,7 @@ class ClientPart:
     y: npt.NDArray[Any]
     pictures: Sequence[PictureFile] = ()
     validation: bool = False
+    sample_weight: npt.NDArray[np.float32] | None = None
 
     @property
     def split(self) -> str:
@@ -83,10 +84,13 @@ class ClientSource(ABC):
     columns: tuple[str, ...] = ()
     #: The columns of the task's previous data: published models expect the numbers in this order.
     earlier_columns: tuple[str, ...] = ()
+    #: Whether training examples have weights.
+    weighted: bool = False
 
     def fit(self, task: Task, model: str | None = None) -> Task:
         """Return the task as these data and the chosen model define it. From now on the parts have this task's format."""
         task = task if model is None else task.with_model(model)
+        task = task.changed(weighted=True) if self.weighted else task
         return task.with_labels(self.labels) if self.labels else task
 
     @abstractmethod

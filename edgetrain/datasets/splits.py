@@ -27,6 +27,8 @@ WORDS: Final = {
     **dict.fromkeys(("val", "valid", "validate", "validation"), OwnSplit.VALIDATION),
     **dict.fromkeys(("test", "testing"), OwnSplit.TEST),
 }
+#: Whole names that mean a split, and never a client.
+SPLIT_NAMES: Final = {**WORDS, "dev": OwnSplit.VALIDATION, "eval": OwnSplit.VALIDATION}
 IN_TWO: Final = "Removed images from the {earlier} split that are also in the {later} split"
 HAS_ALL: Final = "The {split} split contains all training images: they are used only for training"
 NO_TEST: Final = "The data have no test split: their validation split is the test set"

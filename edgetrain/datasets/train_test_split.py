@@ -16,13 +16,15 @@ MOST_OF_A_CLIENT: Final = 0.2
 class HoldOut:
     """The choice of test examples: this fraction of each client's, drawn with the seed and the client's name.
 
-    If that gives fewer than `together` examples for all `clients`, more are chosen, up to a fifth of each client's.
+    If that gives fewer than `together` examples for all `clients`, more are chosen, up to a fifth of each client's. With `last`, they
+    are the client's last ones.
     """
 
     share: float = 0.1
     seed: int = 0
     together: int = 0
     clients: int = 1
+    last: bool = False
 
     def __post_init__(self) -> None:
         if not 0 <= self.share < 1:
@@ -35,5 +37,5 @@ class HoldOut:
         wanted = min(wanted, count - 1) if self.share else 0
         rng = np.random.default_rng([self.seed, int.from_bytes(client.encode())])
         chosen = np.zeros(count, np.bool_)
-        chosen[rng.permutation(count)[:wanted]] = True
+        chosen[(np.arange(count)[::-1] if self.last else rng.permutation(count))[:wanted]] = True
         return chosen

@@ -11,8 +11,8 @@ from edgetrain.datasets.formats import YOLO, formats_in, refusal
 from edgetrain.datasets.label_files import TextFiles
 from edgetrain.datasets.picture_folder import Places
 from edgetrain.datasets.splits import WORDS, OwnSplit
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.errors import DataFileInvalid
+from edgetrain.text.classes import listed
 from edgetrain.text.values import whole_of
 
 YAML: Final = (".yaml", ".yml")

@@ -8,9 +8,9 @@ from typing import Final
 from edgetrain.datasets.coco_things import BoxNumbers, around_points
 from edgetrain.datasets.formats import YOLO, format_of_file
 from edgetrain.datasets.label_files import Labelled, TextFiles, coordinate
-from edgetrain.datasets.tables.headers import listed
 from edgetrain.datasets.yolo_config import YoloConfig
 from edgetrain.errors import DataFileInvalid
+from edgetrain.text.classes import listed
 
 BOX: Final = 4
 POLYGON: Final = 6

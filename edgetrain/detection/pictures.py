@@ -2,6 +2,8 @@
 
 import io
 from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
 from typing import Final
 
 import numpy as np
@@ -14,7 +16,20 @@ from edgetrain import limits
 from edgetrain.detection.structure import JPEG, PNG, Essence, damaged, essence, media_type
 from edgetrain.errors import PictureInvalid
 
-__all__ = ["JPEG", "PNG", "Picture", "Rgb", "Shrunk", "media_type", "read_picture", "resize", "shrink", "to_jpeg"]
+__all__ = [
+    "JPEG",
+    "PNG",
+    "Picture",
+    "Rgb",
+    "Shrunk",
+    "media_type",
+    "own_formats",
+    "read_own_picture",
+    "read_picture",
+    "resize",
+    "shrink",
+    "to_jpeg",
+]
 
 Rgb = npt.NDArray[np.uint8]
 #: `Image.open` would also refuse large pictures, which `essence` already checks.
@@ -36,6 +51,8 @@ TURNS: Final = {
 LARGEST_AS_IT_IS: Final = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES // 2
 SIDES_SWAPPED: Final = frozenset({5, 6, 7, 8})
 WITH_ALPHA: Final = frozenset({"LA", "PA", "RGBA"})
+#: Formats that Pillow only recognises, or reads with another program.
+NO_PICTURES: Final = frozenset({"BUFR", "EPS", "GRIB", "HDF5", "MPEG", "WMF"})
 
 
 @dataclass(frozen=True)
@@ -75,6 +92,35 @@ def read_picture(body: bytes) -> Picture:
     image = open_image(source)
     turned = _upright(_rgb(_loaded(image)), orientation_of(image))
     return Picture(np.asarray(turned), source.media_type)
+
+
+def read_own_picture(path: Path) -> Rgb:
+    """Decode a trusted file of any format that Pillow reads, as `read_picture` does. A large JPEG is decoded at a fraction of its size.
+
+    Raises:
+        PictureInvalid: it is damaged, or has more than `limits.PHOTOGRAPH_PIXELS`.
+    """
+    usual, Image.MAX_IMAGE_PIXELS = Image.MAX_IMAGE_PIXELS, None
+    try:
+        with Image.open(path, formats=sorted({*own_formats().values()})) as image:
+            if image.width * image.height > limits.PHOTOGRAPH_PIXELS:
+                raise PictureInvalid(
+                    f"it has {image.width:,} x {image.height:,} pixels: expected at most {limits.PHOTOGRAPH_PIXELS:,} in all"
+                )
+            if max(image.size) > limits.PICTURE_SIDE:
+                image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
+            return np.asarray(_upright(_rgb(_loaded(image)), orientation_of(image)))
+    except (OSError, ValueError) as error:
+        raise _undecodable(error) from error
+    finally:
+        Image.MAX_IMAGE_PIXELS = usual
+
+
+@cache
+def own_formats() -> dict[str, str]:
+    """Return the endings of the files that `read_own_picture` reads, with Pillow's names of their formats."""
+    endings = Image.registered_extensions()
+    return {ending: name for ending, name in endings.items() if name in Image.OPEN and name not in NO_PICTURES}
 
 
 def shrink(body: bytes, side: int = limits.DETECTION_SIDE) -> Shrunk:

@@ -21,7 +21,7 @@ from edgetrain.errors import ApiRefused, ApiUnavailable, DataInvalid, ProgramInv
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.federated.protocol.features import declining
-from edgetrain.runtime.examples import FloatArray, IntArray
+from edgetrain.runtime.examples import Array, FloatArray
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.updates import Tensors, TrainedUpdate, make_update
 
@@ -107,8 +107,7 @@ class Trainer:
         program, base = self._retry_until(
             min(until, self._clock() + limits.DOWNLOAD_SECONDS), lambda: self._files_of(ticket)
         )
-        x, y = _sample(ticket, *self._data.examples(program.spec))
-        labels = {program.spec.y[0].name: y}
+        x, labels = _sample(ticket, *self._data.examples(program.spec))
 
         def clock() -> float:
             return self._clock() if beats.refused is None else math.inf
@@ -167,10 +166,10 @@ class Trainer:
                 self._sleep(min(pauses.after(answered=False), left))
 
 
-def _sample(ticket: Ticket, x: FloatArray, y: IntArray) -> tuple[FloatArray, IntArray]:
+def _sample(ticket: Ticket, x: FloatArray, y: dict[str, Array]) -> tuple[FloatArray, dict[str, Array]]:
     """Limit the examples to the number that a round accepts from one client; each round draws others."""
-    if len(y) <= ticket.max_examples:
+    if len(x) <= ticket.max_examples:
         return x, y
     rng = np.random.default_rng([ticket.seed, ticket.round])
-    rows = np.sort(rng.choice(len(y), ticket.max_examples, replace=False))
-    return x[rows], y[rows]
+    rows = np.sort(rng.choice(len(x), ticket.max_examples, replace=False))
+    return x[rows], {name: values[rows] for name, values in y.items()}

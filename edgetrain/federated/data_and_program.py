@@ -1,10 +1,12 @@
 """Checks that a task's data and its training program match. Either may be older than the task's last change."""
 
+import hashlib
+import json
 import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol
 
-from edgetrain.contracts import DataIndex, TensorSpec
+from edgetrain.contracts import TABLE_COLUMNS, DataIndex, TensorSpec
 from edgetrain.errors import TaskChanged
 
 #: Number of labels that a message lists. Of more labels, it shows only the first that differs.
@@ -32,6 +34,9 @@ class Trained(Protocol):
 
     @property
     def y(self) -> tuple[TensorSpec, ...]: ...
+
+    @property
+    def preprocessing(self) -> Mapping[str, Any]: ...
 
 
 def check_belong(index: DataIndex, trained: Trained, whose: str, task: str) -> None:
@@ -64,7 +69,15 @@ def difference(index: DataIndex, trained: Trained) -> tuple[str, str] | None:
     for what, stored, wanted in pairs:
         if _shapes(stored) != _shapes(wanted):
             return f"{what} of {_shapes(stored)}", f"{what} of {_shapes(wanted)}"
+    if index.encoding.columns not in (None, columns_sha256(trained)):
+        return "one encoding of the columns", "another"
     return None
+
+
+def columns_sha256(trained: Trained) -> str | None:
+    """Return the checksum of a task's encoding of table columns, if it has one."""
+    columns = trained.preprocessing.get(TABLE_COLUMNS)
+    return columns and hashlib.sha256(json.dumps(columns, sort_keys=True).encode()).hexdigest()
 
 
 def import_command(task: str, source: Mapping[str, Any]) -> str:
@@ -72,6 +85,9 @@ def import_command(task: str, source: Mapping[str, Any]) -> str:
     options = SOURCES.get(source.get("kind", ""), "")
     if "split" in source:
         options = " ".join(f"--{name} {source[name]}" for name in ("clients", "alpha", "seed") if name in source)
+    elif "client_column" in source or (source.get("kind") == "csv" and "clients" in source):
+        name = "client_column" if "client_column" in source else "clients"
+        options = f"--csv FILE --{name.replace('_', '-')} {shlex.quote(str(source[name]))}"
     elif "dataset" in source:
         options = f"--dataset {source['dataset']}"
     elif source.get("kind") == "coco" and source.get("own_splits"):

@@ -84,8 +84,12 @@ class OtherRunOptions(TypedDict, total=False):
     epochs: Annotated[int | None, _of_clients("epochs", "Passes over a client's data in each round.")]
     batch_size: Annotated[int | None, _of_clients("batch_size", "Examples per training step.")]
     optimizer: Annotated[
-        Literal["sgd", "adam"] | None, _of_clients("optimizer", "The clients' optimizer: `sgd` or `adam`.")
+        Literal["sgd", "adam", "adamw", "rmsprop"] | None,
+        _of_clients("optimizer", "The clients' optimizer: `sgd`, `adam`, `adamw` or `rmsprop`."),
     ]
+    momentum: Annotated[float | None, _of_clients("momentum", "Momentum of the clients' `sgd` or `rmsprop`.")]
+    nesterov: Annotated[bool | None, _of_clients("nesterov", "Use Nesterov's momentum in `sgd`.")]
+    weight_decay: Annotated[float | None, _of_clients("weight_decay", "Decoupled weight decay, as in Keras.")]
     learning_rate: Annotated[float | None, _of_clients("learning_rate", "Learning rate of the clients.")]
     steps: Annotated[int | None, _of_clients("steps", "Training steps in each round, instead of --epochs.")]
     proximal_mu: Annotated[

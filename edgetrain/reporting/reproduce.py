@@ -25,7 +25,7 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
     typed = {name: value for name, value in wanted.items() if name in always or usual.get(name) != value}
     words, rest = ["edgetrain", "federate"], {}
     for name, value in typed.items():
-        if name in OPTIONS:
+        if name in OPTIONS and value is not False:
             words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
         elif name == "target.metric":
             words += ["--target", f"{value}={exact(typed['target.value'])}"]

@@ -126,7 +126,7 @@ def clients_own(facts: RunFacts) -> Markup | None:
         "worst",
         "worst client",
     ]
-    clients = numbers.counted(next(iter(last.spread.values())).clients, "client")
+    clients = numbers.counted(max(spread.clients + spread.undefined for spread in last.spread.values()), "client")
     return section(
         "clients",
         "Results on the clients' own data",
@@ -167,7 +167,8 @@ def _spread_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
 
 def _spread_row(name: str, spread: MetricSpread) -> list[object]:
     values = (spread.mean, spread.weighted_mean, spread.p10, spread.p50, spread.p90, spread.worst)
-    return [name, *(numbers.metric(name, value) for value in values), spread.worst_client]
+    left_out = f" (undefined for {numbers.counted(spread.undefined, 'client')})" if spread.undefined else ""
+    return [name + left_out, *(numbers.metric(name, value) for value in values), spread.worst_client]
 
 
 def _spread_table(name: str, rounds: Sequence[RoundFacts]) -> Markup:

@@ -102,7 +102,7 @@ def _on_clients(
     def measured(member: ClientData) -> dict[str, float]:
         data = sessions.stores_of(run.run_id, member.client).data
         examples = _examples(data, program, member.key, member.sha256)
-        return evaluate(program, _adapted(run, program, model, examples), *examples)
+        return evaluate(program, _adapted(run, program, model, examples), *examples, only_defined=True)
 
     return tuple(
         ClientEvaluation(client=member.client, examples=member.num_examples, metrics=measured(member))

@@ -176,6 +176,8 @@ def _client_settings(run_input: RunInput, spec: TaskSpec) -> ClientSettings:
         raise InvalidRunInput(f"client.mirror is true: expected false for task {spec.task!r}, which is not a detector")
     if run_input.client.shared_moments and client.optimizer != "adam":
         raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
+    if client.unusable is not None:
+        raise InvalidRunInput(f"client.{client.unusable}")
     return client
 
 

@@ -14,7 +14,16 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.contracts import ClientData, Cohort, ModelPointer, Receipt, Refusal, RunRecord, TrainClientRequest
+from edgetrain.contracts import (
+    SAMPLE_WEIGHT,
+    ClientData,
+    Cohort,
+    ModelPointer,
+    Receipt,
+    Refusal,
+    RunRecord,
+    TrainClientRequest,
+)
 from edgetrain.errors import (
     DataInvalid,
     ObjectNotFound,
@@ -201,7 +210,7 @@ def _read_examples(
     names = [spec.name for spec in program.spec.y]
     if x is None or any(part is None or len(part) != member.num_examples for part in (x, *rest)):
         raise DataInvalid(f"{member.key}: expected {member.num_examples} examples in tensors x, {', '.join(names)}")
-    return x, {name: part for name, part in zip(names, rest, strict=True) if part is not None}
+    return x, {name: tensors[name] for name in (*names, SAMPLE_WEIGHT) if name in tensors}
 
 
 def _refuse(stores: RoundStores, cohort: Cohort, client: str, error: Exception) -> None:

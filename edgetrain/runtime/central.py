@@ -6,8 +6,8 @@ rate of step t = 0, 1, ... is
 
     eta + (k eta - eta) min(1, t / T)                         T: the steps of the warm-up, five epochs in the paper
 
-With Adam the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A. Panigrahi, S. Arora: "On the SDEs and Scaling Rules for
-Adaptive Gradient Algorithms", NeurIPS 2022).
+With Adam and RMSprop the rate is multiplied by the square root of k (S. Malladi, K. Lyu, A. Panigrahi, S. Arora: "On the SDEs and Scaling
+Rules for Adaptive Gradient Algorithms", NeurIPS 2022).
 """
 
 import time
@@ -71,7 +71,7 @@ def large_batch(small: Plan, times: int, warm_up_epochs: float, optimizer: Optim
     """Return a plan with `times` the batch size, the optimiser's scaling rule, and a gradual warm-up."""
     return Plan(
         batch_size=times * small.batch_size,
-        learning_rate=(sqrt(times) if optimizer == "adam" else times) * small.learning_rate,
+        learning_rate=(times if optimizer == "sgd" else sqrt(times)) * small.learning_rate,
         first_rate=small.learning_rate,
         warm_up_epochs=warm_up_epochs,
     )
@@ -99,7 +99,7 @@ def train_centrally(
         TrainingFailed: the loss is not finite.
         ModelDiverged: a logit is not finite.
     """
-    weights, seconds, trained, adam = dict(base), 0.0, 0, program.adam_for(settings)
+    weights, seconds, trained, optimizer = dict(base), 0.0, 0, program.optimizer_for(settings)
     steps = _planned(len(train.x), plan, rng)
     own = settings.model_copy(update={"proximal_mu": 0.0})
     yield Point(0.0, 0.0, evaluate(program, weights, test.x, test.y))
@@ -109,7 +109,7 @@ def train_centrally(
             due.append(next(steps))
             trained += len(due[-1][0])
         began = clock()
-        weights = program.train_on(weights, train.x, train.y, own, due, adam=adam, draws=rng).weights
+        weights = program.train_on(weights, train.x, train.y, own, due, optimizer=optimizer, draws=rng).weights
         seconds += clock() - began
         yield Point(trained / len(train.x), seconds, evaluate(program, weights, test.x, test.y))
 

@@ -1,8 +1,9 @@
 """Metrics for classes, and for several labels per example."""
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final
 
 import numpy as np
@@ -19,11 +20,13 @@ EPSILON: Final = 1e-7
 class Answers:
     """Labels, and the logits that a model returned for them, [examples, labels].
 
-    `given` has each example's class number; or, if several labels may apply, 1 for each label that applies and 0 for the others.
+    `given` has each example's class number; or, if several labels may apply, 1 for each label that applies and 0 for the others. With
+    `only_defined`, a metric that would divide by 0 is NaN.
     """
 
     given: npt.NDArray[Any]
     raw: npt.NDArray[Any]
+    only_defined: bool = False
 
     @property
     def is_exclusive(self) -> bool:
@@ -58,6 +61,17 @@ class Answers:
     def counted(self) -> slice:
         """Return the labels that count for precision, recall, F1 and AUC: of two classes only the second."""
         return slice(1 if self.is_exclusive and self.raw.shape[1] == 2 else 0, None)
+
+    @property
+    def pooled(self) -> "Answers":
+        """Return each counted label of each example as an example with a single label, for micro averages."""
+        chances = self.log_chances[:, self.counted]
+        logits = chances - np.log1p(-np.minimum(np.exp(chances), 1 - EPSILON**2)) if self.is_exclusive else self.logits
+        return Answers(self.truth[:, self.counted].reshape(-1, 1), logits.reshape(-1, 1), self.only_defined)
+
+    def mean(self, values: Sequence[float] | Array, otherwise: float) -> float:
+        """Return the mean of the labels' values. Without any, the metric is undefined."""
+        return float(np.mean(values)) if len(values) else math.nan if self.only_defined else otherwise
 
 
 def accuracy(answers: Answers) -> float:
@@ -103,9 +117,21 @@ def auc(answers: Answers) -> float:
 
     Labels that all or no examples have are ignored. If there are no others, the result is 0.5.
     """
-    columns = zip(answers.truth[:, answers.counted].T, answers.log_chances[:, answers.counted].T, strict=True)
-    areas = [_area(has, chances) for has, chances in columns if 0 < has.sum() < len(has)]
-    return float(np.mean(areas)) if areas else 0.5
+    return answers.mean([_area(has, chances) for has, chances in _columns(answers) if 0 < has.sum() < len(has)], 0.5)
+
+
+def pr_auc(answers: Answers) -> float:
+    """Return the area under the curve of precision over recall (the average precision), with all labels pooled."""
+    ((has, chances),) = _columns(answers.pooled)
+    _, places, counts = np.unique(-chances, return_inverse=True, return_counts=True)
+    found = np.bincount(places, has)
+    return answers.mean([found @ (found.cumsum() / counts.cumsum()) / has.sum()] if has.any() else [], 0.0)
+
+
+def _count(answers: Answers, *, has: bool, chosen: bool) -> float:
+    """Return a cell of the confusion matrix, with all labels pooled."""
+    pooled = answers.pooled
+    return float(((pooled.truth == has) & (pooled.chosen == chosen)).sum())
 
 
 def categorical_crossentropy(answers: Answers) -> float:
@@ -151,6 +177,15 @@ CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
     "recall": recall,
     "f1_score": f1_score,
     "auc": auc,
+    "micro_precision": lambda answers: precision(answers.pooled),
+    "micro_recall": lambda answers: recall(answers.pooled),
+    "micro_f1_score": lambda answers: f1_score(answers.pooled),
+    "micro_auc": lambda answers: auc(answers.pooled),
+    "pr_auc": pr_auc,
+    "true_positives": partial(_count, has=True, chosen=True),
+    "false_positives": partial(_count, has=False, chosen=True),
+    "true_negatives": partial(_count, has=False, chosen=False),
+    "false_negatives": partial(_count, has=True, chosen=False),
     "mean_io_u": mean_io_u,
     "binary_crossentropy": binary_crossentropy,
     "categorical_crossentropy": categorical_crossentropy,
@@ -169,8 +204,13 @@ def _mean_share(answers: Answers, *, of_truth: float) -> float:
     truth, chosen = answers.truth[:, answers.counted], answers.chosen[:, answers.counted]
     right = (truth & chosen).sum(0)
     of = of_truth * truth.sum(0) + (1 - of_truth) * chosen.sum(0)
-    shares = np.divide(right, of, out=np.zeros(len(right)), where=of > 0)[(truth | chosen).any(0)]
-    return float(np.mean(shares)) if len(shares) else 0.0
+    shares = np.divide(right, of, out=np.zeros(len(right)), where=of > 0)
+    return answers.mean(shares[of > 0 if answers.only_defined else (truth | chosen).any(0)], 0.0)
+
+
+def _columns(answers: Answers) -> Iterator[tuple[Flags, Array]]:
+    """Yield for each counted label which examples have it, and the logarithms of their probabilities."""
+    return zip(answers.truth[:, answers.counted].T, answers.log_chances[:, answers.counted].T, strict=True)
 
 
 def _area(has: Flags, chances: Array) -> float:

@@ -24,9 +24,14 @@ MIN_SCORE: Final = 0.01
 
 
 def evaluate(
-    program: TrainingProgram, weights: Mapping[str, Float32], x: Array, y: Mapping[str, Array]
+    program: TrainingProgram,
+    weights: Mapping[str, Float32],
+    x: Array,
+    y: Mapping[str, Array],
+    *,
+    only_defined: bool = False,
 ) -> dict[str, float]:
-    """Return `loss`, the mean of the program's own loss, and the metrics that `program.spec` names (`scores_of`).
+    """Return `loss`, the mean of the program's own loss, and the metrics that `program.spec` names (`scores_of`). Padding does not count.
 
     Raises:
         DataInvalid: there are no examples, or examples or weights do not match `program.spec`.
@@ -37,29 +42,44 @@ def evaluate(
     if labels is None or labels.shape != (len(x), *tensor.shape) or not len(x):
         raise DataInvalid(f"{len(x)} examples: expected at least one, each with a label in {tensor.name}")
     CHECKS[program.spec.kind](tensor.name, labels, program.classes)
-    answers = program.infer(weights, x)
-    loss = _loss_of(program.spec, answers, labels)
+    answers, counted = program.infer(weights, x), program.counted(x)
+    if counted is not None and not counted.any():
+        if only_defined:
+            return {}
+        raise DataInvalid(f"the model masks all of {len(x)} examples as padding: expected some that count")
+    loss = _loss_of(program.spec, *((answers, labels) if counted is None else (answers[counted], labels[counted])))
     if loss is None:
         loss = program.loss(weights, x, {tensor.name: labels})
     if not math.isfinite(loss):
         raise ModelDiverged(f"the loss over {len(x)} examples is {loss}: a smaller learning rate may help")
     return {
         "loss": loss,
-        **scores_of(program.spec, answers, labels, program.measure if program.spec.own_metrics else None),
+        **scores_of(program.spec, answers, labels, program.measure, counted, only_defined=only_defined),
     }
 
 
 def scores_of(
-    spec: TaskSpec, answers: Float32, labels: Array, measure: Callable[[Array, Float32], dict[str, float]] | None = None
+    spec: TaskSpec,
+    answers: Float32,
+    labels: Array,
+    measure: Callable[[Array, Float32, Array | None], dict[str, float]] | None = None,
+    counted: Array | None = None,
+    *,
+    only_defined: bool = False,
 ) -> dict[str, float]:
     """Return the metrics that `spec` names; for a detector COCO's average precision (`edgetrain.detection.scoring`).
 
-    `measure` computes the metrics that the task defines as functions; without it they are left out.
+    `measure` computes the metrics that the task defines as functions; without it they are left out. `counted` says which labels are not
+    padding. For `only_defined` see `edgetrain.runtime.metrics.measured`.
     """
     if spec.kind != "detection":
         known = [name for name in spec.metrics if name not in spec.own_metrics]
-        values = measured(spec.kind, known, labels, answers) | ({} if measure is None else measure(labels, answers))
+        kept = slice(None) if counted is None else counted
+        values = measured(spec.kind, known, labels[kept], answers[kept], only_defined=only_defined)
+        values |= {} if measure is None else measure(labels, answers, counted)
         return {name: values[name] for name in spec.metrics if name in values}
+    if only_defined and not (labels[..., 0] >= 0).any():
+        return {}
     return average_precision(_detections(spec, answers), labels, spec.labels)
 
 
@@ -98,12 +118,13 @@ def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread
     """Summarise each metric over the clients' evaluations, because a mean hides the clients that the model serves badly.
 
     `weighted_mean` is weighted by examples, `mean` counts every client once; the percentiles are over clients, with linear interpolation.
-    Of equally bad clients the first is the worst. Without clients there are no metrics.
+    Of equally bad clients the first is the worst. Clients for which a metric is undefined are left out of it, and counted.
     """
     spreads = {}
-    for metric in evaluations[0].metrics if evaluations else ():
-        values = [evaluation.metrics[metric] for evaluation in evaluations]
-        examples = [evaluation.examples for evaluation in evaluations]
+    for metric in dict.fromkeys(metric for evaluation in evaluations for metric in evaluation.metrics):
+        defined = [evaluation for evaluation in evaluations if metric in evaluation.metrics]
+        values = [evaluation.metrics[metric] for evaluation in defined]
+        examples = [evaluation.examples for evaluation in defined]
         at = metric_of(metric).worst_of(values)
         low, middle, high = (float(percentile) for percentile in np.percentile(values, (10, 50, 90)))
         spreads[metric] = MetricSpread(
@@ -114,6 +135,7 @@ def spread_of(evaluations: Sequence[ClientEvaluation]) -> dict[str, MetricSpread
             p50=middle,
             p90=high,
             worst=values[at],
-            worst_client=evaluations[at].client,
+            worst_client=defined[at].client,
+            undefined=len(evaluations) - len(defined),
         )
     return spreads

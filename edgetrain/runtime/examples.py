@@ -3,7 +3,7 @@
 import zipfile
 from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -16,6 +16,8 @@ from edgetrain.text.classes import Classes
 Array = npt.NDArray[Any]
 FloatArray = npt.NDArray[np.float32]
 IntArray = npt.NDArray[np.int32]
+#: float32 represents all whole numbers up to here.
+EXACT: Final = 2**24
 
 
 def read_arrays(path: Path, names: Collection[str]) -> dict[str, Array]:
@@ -36,6 +38,15 @@ def read_arrays(path: Path, names: Collection[str]) -> dict[str, Array]:
     if not {"x", "y"} <= arrays.keys():
         raise DataFileInvalid(f"{path} has the arrays {', '.join(archive.files) or '(none)'}: expected x and y")
     return arrays
+
+
+def array_names(path: Path) -> list[str]:
+    """Return the names of the arrays in an `.npz` file; none if it is not such a file, which `read_arrays` reports."""
+    try:
+        with zipfile.ZipFile(path) as archive:
+            return [name.removesuffix(".npy") for name in archive.namelist()]
+    except zipfile.BadZipFile:
+        return []
 
 
 def checked_examples(
@@ -134,7 +145,16 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
             + (", the same sides in another order (numpy.moveaxis)" if other else "")
         )
     with np.errstate(over="ignore"):  # values too large for float32 become infinite and are found later
-        return x.astype(np.float32, copy=False).reshape(len(x), *shape)
+        values = x.astype(np.float32, copy=False)
+    if x.dtype.kind in "iu" and x.size and max(int(x.max()), -int(x.min())) > EXACT:
+        with np.errstate(invalid="ignore"):
+            rounded = np.argwhere(values.astype(x.dtype) != x)
+        if len(rounded):
+            raise DataFileInvalid(
+                f"{where}, sample {rounded[0][0]} has {x[tuple(rounded[0])]}, which float32 would round: expected whole numbers up to "
+                f'{EXACT:,}. Number ids from 0, or convert x with astype("float32") if the last digits do not matter'
+            )
+    return values.reshape(len(x), *shape)
 
 
 def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:

@@ -16,6 +16,7 @@ from edgetrain.detection.scoring import average_precision, precision_by_class
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.evaluation import scores_of
+from edgetrain.runtime.litert_engine import known_causes
 from edgetrain.runtime.metrics import accuracy_by_label, is_single_logit
 from edgetrain.runtime.program import TrainingProgram
 
@@ -49,29 +50,40 @@ def measure(folder: Path, spec: TaskSpec, x: Array, y: Array) -> Measured:
             precision_by_class(detections, y, spec.labels),
         )
         return Measured(metrics, by_class, detections, detector.spec.min_score)
-    answers = _answers(folder / keys.MODEL_FILE, x.astype(np.float32, copy=False))
+    answers = answers_of((folder / keys.MODEL_FILE).read_bytes(), x, LOGITS)
     wanted = len(spec.labels)
     if answers.shape[-1] != wanted and not is_single_logit(spec.kind, wanted, answers.shape[-1]):
         raise ProgramInvalid(f"the model answers with {list(answers.shape[1:])} numbers: expected {wanted}")
-    own = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec).measure if spec.own_metrics else None
-    return Measured(scores_of(spec, answers, y, own), accuracy_by_label(spec.kind, spec.labels, y, answers))
+    own, counted = None, None
+    if spec.own_metrics or spec.masked:
+        program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
+        own, counted = program.measure, program.counted(x)
+    kept = slice(None) if counted is None else counted
+    return Measured(
+        scores_of(spec, answers, y, own, counted), accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept])
+    )
 
 
-def _answers(file: Path, x: Array) -> Array:
-    """Return the model's logits for each example, or its only output."""
+def answers_of(model: bytes, x: Array, preferred: str | None = None) -> Array:
+    """Return the output of a `model.tflite` for each example: the `preferred` one if it has that, otherwise the Keras model's.
+
+    Raises:
+        ProgramInvalid: it is not a model for such examples.
+    """
     from ai_edge_litert.interpreter import Interpreter
 
     try:
-        interpreter = Interpreter(model_path=str(file), num_threads=1)
+        interpreter = Interpreter(model_content=model, num_threads=1)
         interpreter.allocate_tensors()
         wanted = interpreter.get_input_details()[0]
         outputs = {detail["name"]: detail["index"] for detail in interpreter.get_output_details()}
-        logits = outputs.get(LOGITS, next(iter(outputs.values())))
+        output = outputs[preferred if preferred in outputs else min(outputs, key=lambda name: name == LOGITS)]
         answers = []
         for example in x:
-            interpreter.set_tensor(wanted["index"], example[None])
-            interpreter.invoke()
-            answers.append(interpreter.get_tensor(logits)[0])
+            interpreter.set_tensor(wanted["index"], example[None].astype(np.float32, copy=False))
+            with known_causes():
+                interpreter.invoke()
+            answers.append(interpreter.get_tensor(output)[0])
     except (ValueError, RuntimeError) as error:
-        raise ProgramInvalid(f"{file.name} is not a model of this task: {error}") from error
+        raise ProgramInvalid(f"{keys.MODEL_FILE} is not a model of this task: {error}") from error
     return np.stack(answers)

@@ -1,17 +1,31 @@
 """Run a program's steps in LiteRT."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
-from edgetrain.errors import ProgramInvalid
+from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime import signatures
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
+
+
+@contextmanager
+def known_causes() -> Iterator[None]:
+    """Convert LiteRT's errors that the examples cause into `DataInvalid`."""
+    try:
+        yield
+    except RuntimeError as error:
+        if "gather" not in str(error).lower():
+            raise
+        raise DataInvalid(
+            "an example has an id that the model's Embedding has no row for: expected ids from 0 to its input_dim - 1"
+        ) from error
 
 
 class LiteRTEngine:
@@ -61,7 +75,8 @@ class LiteRTEngine:
         if self._spec.noise:
             draws.random(dtype=np.float32, out=self._view[signatures.NOISE]())
         self._interpreter.set_tensor(self._learning_rate, np.float32(learning_rate))
-        self._interpreter.invoke()
+        with known_causes():
+            self._interpreter.invoke()
         return float(self._view[signatures.LOSS]())
 
     def descend(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
@@ -82,7 +97,8 @@ class LiteRTEngine:
         for begin in range(0, len(x), len(batch)):
             part = x[begin : begin + len(batch)]
             batch[: len(part)] = part
-            logits = runner(**{signatures.X: batch}, **arrays)[signatures.LOGITS]
+            with known_causes():
+                logits = runner(**{signatures.X: batch}, **arrays)[signatures.LOGITS]
             answers[begin : begin + len(part)] = logits[: len(part)]
         return answers
 

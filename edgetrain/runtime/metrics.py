@@ -1,6 +1,8 @@
 """Compute a task's metrics for a model's output."""
 
+import math
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -8,7 +10,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import SHORT_METRICS, Kind
 from edgetrain.runtime.class_metrics import CLASS_METRICS, Answers
-from edgetrain.runtime.number_metrics import NUMBER_METRICS
+from edgetrain.runtime.number_metrics import NUMBER_METRICS, OF_VARIANCE
 
 Array = npt.NDArray[Any]
 
@@ -19,24 +21,27 @@ def can_measure(kind: Kind, metric: str) -> bool:
     return name in NUMBER_METRICS or (kind != "regression" and name in CLASS_METRICS)
 
 
-def measured(kind: Kind, metrics: Iterable[str], labels: Array, answers: Array) -> dict[str, float]:
+def measured(
+    kind: Kind, metrics: Iterable[str], labels: Array, answers: Array, *, only_defined: bool = False
+) -> dict[str, float]:
     """Return the value of each metric.
 
     `answers` are [examples, ..., n]. `labels` are [examples, ...] with class numbers, or [examples, ..., n] with one value for each label.
-    Steps count as examples. For metrics of numbers, classes are converted into probabilities.
+    Steps count as examples. For metrics of numbers, classes are converted into probabilities. With `only_defined`, a metric that would
+    divide by 0 is left out, and so is such a class in a mean over classes. Otherwise they count as 0, and an AUC as 0.5.
     """
-    if kind == "regression":
-        truth, predicted = (_rows(values, answers.shape[-1]).astype(np.float64) for values in (labels, answers))
-        return {name: NUMBER_METRICS[SHORT_METRICS.get(name, name)](truth, predicted) for name in metrics}
-    answered = _answers(kind, labels, answers)
+    answered = None if kind == "regression" else replace(_answers(kind, labels, answers), only_defined=only_defined)
     values = {}
     for name in metrics:
         full = SHORT_METRICS.get(name, name)
-        if full in CLASS_METRICS:
+        if answered is not None and full in CLASS_METRICS:
             values[name] = CLASS_METRICS[full](answered)
-        else:
-            values[name] = NUMBER_METRICS[full](answered.truth.astype(np.float64), np.exp(answered.log_chances))
-    return values
+            continue
+        pair = (labels, answers) if answered is None else (answered.truth, np.exp(answered.log_chances))
+        truth, predicted = (_rows(rows, pair[1].shape[-1]).astype(np.float64) for rows in pair)
+        if not only_defined or full not in OF_VARIANCE or np.ptp(truth, axis=0).all():
+            values[name] = NUMBER_METRICS[full](truth, predicted)
+    return {name: value for name, value in values.items() if not (only_defined and math.isnan(value))}
 
 
 def accuracy_by_label(kind: Kind, names: Sequence[str], labels: Array, answers: Array) -> dict[str, float]:
@@ -53,6 +58,13 @@ def accuracy_by_label(kind: Kind, names: Sequence[str], labels: Array, answers: 
     return {
         name: float(right[of, i].mean()) for i, (name, of) in enumerate(zip(names, counted.T, strict=True)) if of.any()
     }
+
+
+def probabilities(kind: Kind, answers: Array) -> Array:
+    """Return the probability of each class or label for logits [examples, n]."""
+    return np.exp(
+        _answers(kind, np.zeros(answers.shape if kind == "multilabel" else len(answers)), answers).log_chances
+    )
 
 
 def is_single_logit(kind: Kind, classes: int, answers: int) -> bool:

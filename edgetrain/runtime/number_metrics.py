@@ -13,6 +13,8 @@ import numpy.typing as npt
 Array = npt.NDArray[np.float64]
 #: Keras's constant, which keeps divisors and logarithms away from 0.
 EPSILON: Final = 1e-7
+#: Metrics that are undefined if the true values are all equal.
+OF_VARIANCE: Final = ("r2_score", "pearson_correlation", "concordance_correlation")
 
 
 def mean_absolute_error(truth: Array, predicted: Array) -> float:

@@ -9,22 +9,22 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import ClientSettings, TaskSpec
-from edgetrain.detection.centres import BOX_NUMBERS, with_mirrored
-from edgetrain.errors import DataInvalid, ProgramInvalid, TrainingFailed
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
+from edgetrain.detection.centres import with_mirrored
+from edgetrain.errors import DataInvalid, TrainingFailed
 from edgetrain.runtime import signatures
 from edgetrain.runtime.engines import Engine, EngineName, native_engine
 from edgetrain.runtime.features import Features, Seen
 from edgetrain.runtime.labels import CHECKS
-from edgetrain.runtime.litert_engine import LiteRTEngine
-from edgetrain.runtime.metrics import is_single_logit
+from edgetrain.runtime.litert_engine import LiteRTEngine, known_causes
+from edgetrain.runtime.loading import check_signatures, classes_of, load
+from edgetrain.runtime.optimizers import Optimizer, optimizer_of
 from edgetrain.runtime.own_metrics import own_metrics
-from edgetrain.runtime.steps import Adam, Rows, add_proximal, batches, clip
+from edgetrain.runtime.steps import Rows, add_proximal, batches, clip
+from edgetrain.runtime.weighting import Weighting, weighting_of
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
-#: Two clients in two processes are faster than one client with two threads.
-THREADS: Final = 1
 #: Batches whose features are in memory at once during inference.
 INFERRED_AT_ONCE: Final = 8
 
@@ -54,8 +54,8 @@ class TrainingProgram:
         """
         self.spec = spec
         self._bytes = program  # LiteRT uses this buffer without copying it
-        self._interpreter = _load(program)
-        infer_batch, answer = _check(self._interpreter, spec)
+        self._interpreter = load(program)
+        infer_batch, answer = check_signatures(self._interpreter, spec)
         self.classes = classes_of(spec, answer)
         self._check_labels = CHECKS[spec.kind]
         self._engine: Engine = native_engine(spec, engine) or LiteRTEngine(self._interpreter, spec, infer_batch, answer)
@@ -73,21 +73,23 @@ class TrainingProgram:
         rng: np.random.Generator,
         *,
         deadline: float | None,
-        adam: Adam | None = None,
+        optimizer: Optimizer | None = None,
         clock: Callable[[], float] = time.time,
     ) -> Outcome:
         """Train from `base` on batches that `rng` shuffles, with the given `settings` (`edgetrain.runtime.steps` has the equations).
 
-        `x` is [examples, ...] and so is each of `y`, as `spec` defines. A batch smaller than the program's is masked; a larger one is
-        split, and the gradients of its parts are added before the step. The returned loss is the client's own, without FedProx's term.
-        `deadline` is in seconds of `clock`. For `adam` see `train_on`.
+        `x` is [examples, ...] and so is each of `y`, as `spec` defines; a weighted program also takes `sample_weight`. A batch smaller than
+        the program's is masked; a larger one is split, and the gradients of its parts are added before the step. The returned loss is the
+        client's own, without FedProx's term. `deadline` is in seconds of `clock`. For `optimizer` see `train_on`.
 
         Raises:
             DataInvalid: the examples or `base` do not match `spec`.
             TrainingFailed: the loss is not finite.
         """
         planned = _planned(x, settings, rng)
-        return self.train_on(base, x, y, settings, planned, adam=adam, draws=rng, deadline=deadline, clock=clock)
+        return self.train_on(
+            base, x, y, settings, planned, optimizer=optimizer, draws=rng, deadline=deadline, clock=clock
+        )
 
     def train_on(
         self,
@@ -97,25 +99,26 @@ class TrainingProgram:
         settings: ClientSettings,
         planned: Iterable[tuple[Rows, float]],
         *,
-        adam: Adam | None = None,
+        optimizer: Optimizer | None = None,
         draws: np.random.Generator | None = None,
         deadline: float | None = None,
         clock: Callable[[], float] = time.time,
     ) -> Outcome:
         """Train as `train` does, on planned batches with their own learning rates; of `settings` only those that change a step are used.
 
-        To continue an earlier training, pass its `adam` (`adam_for`); otherwise a new one is used if `settings` ask for Adam. `draws`
+        To continue an earlier training, pass its `optimizer` (`optimizer_for`); otherwise a new one is used. `draws`
         generates random numbers for layers such as Dropout, and chooses the pictures that are mirrored.
 
         Raises:
             DataInvalid, TrainingFailed: see `train`.
         """
-        y = self._checked(x, y)
+        given, y = y.get(SAMPLE_WEIGHT), self._checked(x, y)
+        weighting = self._weighting(x, y, given, is_training=True)
         origin = self._checked_weights(base)
         self._set_weights(origin)
         self._draws = draws or np.random.default_rng(0)
         seen = self._features.of(x, mirrored=settings.mirror)
-        adam = adam or self.adam_for(settings)
+        optimizer = optimizer or self.optimizer_for(settings)
         if settings.mirror:
             y = {name: with_mirrored(objects) for name, objects in y.items()}
         total, examples, steps, stopped = 0.0, 0, 0, False
@@ -124,7 +127,8 @@ class TrainingProgram:
                 stopped = True
                 break
             rows = batch + len(x) * self._draws.integers(2, size=len(batch)) if settings.mirror else batch
-            loss = self._step(seen, y, rows, settings, learning_rate, origin, adam)
+            labels = _rows(y, rows) | ({} if weighting is None else {SAMPLE_WEIGHT: weighting.of(rows)})
+            loss = self._step(seen, rows, labels, settings, learning_rate, origin, optimizer)
             self._project()
             steps += 1
             if not math.isfinite(loss):
@@ -133,13 +137,12 @@ class TrainingProgram:
         weights = {tensor.name: self._engine.weight(i).copy() for i, tensor in enumerate(self.spec.weights)}
         return Outcome(weights, total / examples if examples else None, steps, stopped)
 
-    def adam_for(self, settings: ClientSettings) -> Adam | None:
-        """Return Adam's state before its first step, or None if the settings use SGD."""
-        learned = (self.spec.weights[i].shape for i in self._learned)
-        return Adam(learned) if settings.optimizer == "adam" else None
+    def optimizer_for(self, settings: ClientSettings) -> Optimizer | None:
+        """Return the optimiser before its first step, or None for plain SGD."""
+        return optimizer_of((self.spec.weights[i].shape for i in self._learned), settings)
 
     def loss(self, weights: Mapping[str, Float32], x: Float32, y: Mapping[str, Array]) -> float:
-        """Return the mean loss over the examples, without training.
+        """Return the mean loss over the examples, without training and without the weights of classes and examples.
 
         Raises:
             DataInvalid: see `train`.
@@ -148,9 +151,11 @@ class TrainingProgram:
         self._set_weights(self._checked_weights(weights))
         seen = self._features.of(x)
         step, total = self.spec.program_batch, 0.0
+        if (weighting := self._weighting(x, y, None, is_training=False)) is not None:
+            y[SAMPLE_WEIGHT] = weighting.of(np.arange(len(x)))
         for begin in range(0, len(x), step):
             rows = np.arange(begin, min(begin + step, len(x)))
-            total += len(rows) * self._gradients(seen, y, rows, 0.0)
+            total += len(rows) * self._engine.gradients(seen(rows), _rows(y, rows), 0.0, self._draws)
         return total / len(x)
 
     def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
@@ -169,35 +174,53 @@ class TrainingProgram:
         parts = np.split(np.arange(len(x)), range(step, len(x), step))
         return np.concatenate([self._engine.infer(arrays, seen(rows)) for rows in parts])
 
-    def measure(self, labels: Array, answers: Float32) -> dict[str, float]:
-        """Return the metrics that the task defines as functions, for the results of `infer`."""
+    def counted(self, x: Array) -> npt.NDArray[np.bool_] | None:
+        """Return which labels of these examples are not padding, [examples, *steps]; None if the model masks nothing."""
+        if not self.spec.masked:
+            return None
+        seen, size = self._features.of(x), self.spec.program_batch
+        run = self._interpreter.get_signature_runner(signatures.UNMASKED)
+        batches_of_rows = np.minimum(np.arange(-(-len(x) // size) * size), len(x) - 1).reshape(-1, size)
+        with known_causes():
+            parts = [run(x=seen(rows).astype(np.float32))[signatures.COUNTED] > 0 for rows in batches_of_rows]
+        return np.concatenate(parts)[: len(x)]
+
+    def measure(self, labels: Array, answers: Float32, counted: Array | None = None) -> dict[str, float]:
+        """Return the metrics that the task defines as functions, for the results of `infer` and `counted`."""
         if not self.spec.own_metrics:
             return {}
         runner = self._interpreter.get_signature_runner(signatures.MEASURE)
-        return own_metrics(runner, self.spec, labels, answers)
+        return own_metrics(runner, self.spec, labels, answers, counted)
 
     # --- one step -------------------------------------------------------------------------------------------
 
     def _step(
         self,
         seen: Seen,
-        y: Mapping[str, Array],
         batch: Rows,
+        y: Mapping[str, Array],
         settings: ClientSettings,
         learning_rate: float,
         origin: Sequence[Float32],
-        adam: Adam | None,
+        optimizer: Optimizer | None,
     ) -> float:
-        """Do one step in the engine's memory: w -= learning_rate * gradient of the batch's mean loss. Return that loss."""
-        scale = learning_rate if adam is None else 1.0
-        parts = [batch[i : i + self.spec.program_batch] for i in range(0, len(batch), self.spec.program_batch)]
-        if len(parts) == 1 and not settings.proximal_mu and settings.clip_norm is None and adam is None:
-            return self._engine.descend(seen(batch), _rows(y, batch), learning_rate, self._draws)
+        """Do one step in the engine's memory, and return the batch's mean loss. `y` has only the batch's rows."""
+        scale = learning_rate if optimizer is None else 1.0
+        size, decay = self.spec.program_batch, settings.of_optimizer["weight_decay"]
+        if (
+            len(batch) <= size
+            and not settings.proximal_mu
+            and settings.clip_norm is None
+            and optimizer is None
+            and not decay
+        ):
+            return self._engine.descend(seen(batch), y, learning_rate, self._draws)
         loss = 0.0
         sums = [np.zeros(tensor.shape, np.float32) for tensor in self.spec.weights]
-        for part in parts:
-            share = len(part) / len(batch)
-            loss += share * self._gradients(seen, y, part, scale * share)
+        for begin in range(0, len(batch), size):
+            part = slice(begin, begin + size)
+            share = len(batch[part]) / len(batch)
+            loss += share * self._engine.gradients(seen(batch[part]), _rows(y, part), scale * share, self._draws)
             for i, total in enumerate(sums):
                 gradient = self._engine.gradient(i)
                 total += gradient if i in self._learned else np.float32(share) * gradient
@@ -208,10 +231,12 @@ class TrainingProgram:
                 add_proximal(sums[i], self._engine.weight(i), origin[i], scale * settings.proximal_mu)
         if settings.clip_norm is not None:
             clip(learned, scale * settings.clip_norm)
-        if adam is not None:
-            adam.step(learned, learning_rate)
+        if optimizer is not None:
+            optimizer.step(learned, learning_rate)
         for i, total in enumerate(sums):
             w = self._engine.weight(i)
+            if decay and i in self._learned:
+                w -= w * np.float32(decay * learning_rate)
             np.subtract(w, total, out=w)
             del w
         return loss
@@ -226,9 +251,22 @@ class TrainingProgram:
         for i in places:
             self._engine.weight(i)[...] = projected[signatures.weight(i)]
 
-    def _gradients(self, seen: Seen, y: Mapping[str, Array], rows: Rows, learning_rate: float) -> float:
-        """Run the program on these rows; the gradients stay in the engine. Return the mean loss."""
-        return self._engine.gradients(seen(rows), _rows(y, rows), learning_rate, self._draws)
+    def _weighting(
+        self, x: Array, y: Mapping[str, Array], given: Array | None, *, is_training: bool
+    ) -> Weighting | None:
+        """Return the weights of the labels, or None if the program takes none. `given` are those of the examples."""
+        spec = self.spec
+        if not spec.weighted:
+            if given is not None:
+                raise DataInvalid(
+                    f"the examples have {SAMPLE_WEIGHT}, and task {spec.task!r} was built without: expected `weighted = True` in its file"
+                )
+            return None
+        if given is not None:
+            _check_array(SAMPLE_WEIGHT, given, (len(x), *spec.steps), None)
+        return weighting_of(
+            y[spec.y[0].name], spec.steps, self.counted(x), spec.class_weight if is_training else None, given
+        )
 
     # --- checks -----------------------------------------------------------------------------------------------
 
@@ -256,7 +294,7 @@ class TrainingProgram:
         """Return `y` in the program's order and dtype (labels are whole numbers on disk, and float32 in a program)."""
         self._check_x(x)
         names = [tensor.name for tensor in self.spec.y]
-        if not len(x) or y.keys() != set(names):
+        if not len(x) or y.keys() - {SAMPLE_WEIGHT} != set(names):
             raise DataInvalid(f"{len(x)} examples with {sorted(y)}: expected at least one, with {names}")
         for tensor in self.spec.y:
             labels = y[tensor.name]
@@ -271,66 +309,8 @@ def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> 
         yield rows, settings.learning_rate
 
 
-def _rows(y: Mapping[str, Array], rows: Rows) -> dict[str, Array]:
+def _rows(y: Mapping[str, Array], rows: Rows | slice) -> dict[str, Array]:
     return {name: values[rows] for name, values in y.items()}
-
-
-def _load(program: bytes) -> Any:
-    from ai_edge_litert.interpreter import Interpreter
-
-    try:
-        return Interpreter(model_content=program, num_threads=THREADS)
-    except (ValueError, RuntimeError) as error:
-        raise ProgramInvalid(f"{len(program)} bytes are not a program that LiteRT can load: {error}") from error
-
-
-def _check(interpreter: Any, spec: TaskSpec) -> tuple[int, tuple[int, ...]]:
-    """Check the signatures against `spec`. Return `infer`'s batch size and the shape of one example's output."""
-    present = sorted(interpreter.get_signature_list())
-    own = [signatures.MEASURE] if spec.own_metrics else []
-    front = [signatures.INFER_FEATURES] if spec.features else []
-    bounds = [signatures.PROJECT] if spec.constrained else []
-    wanted = [signatures.GRADIENTS, signatures.INFER, *front, *own, *bounds, signatures.TRAIN]
-    if present != wanted:
-        raise ProgramInvalid(f"the program has the signatures {present}: expected {wanted}")
-    for name in (signatures.GRADIENTS, signatures.TRAIN):
-        runner = interpreter.get_signature_runner(name)
-        signatures.check_tensors(f"arguments of {name}", runner.get_input_details(), signatures.step_inputs(spec))
-        signatures.check_tensors(f"results of {name}", runner.get_output_details(), signatures.step_outputs(spec, name))
-    if spec.features:
-        runner = interpreter.get_signature_runner(signatures.INFER_FEATURES)
-        taken, returned = signatures.features_inputs(spec, spec.program_batch), [signatures.features_output(spec)]
-        signatures.check_tensors("arguments of infer_features", runner.get_input_details(), taken)
-        signatures.check_tensors("results of infer_features", runner.get_output_details(), returned)
-    if spec.constrained:
-        runner, tensors = interpreter.get_signature_runner(signatures.PROJECT), signatures.constrained_tensors(spec)
-        signatures.check_tensors("arguments of project", runner.get_input_details(), tensors)
-        signatures.check_tensors("results of project", runner.get_output_details(), tensors)
-    runner = interpreter.get_signature_runner(signatures.INFER)
-    inputs, outputs = runner.get_input_details(), runner.get_output_details()
-    batch = _extent(inputs.get(signatures.X), 0)
-    signatures.check_tensors("arguments of infer", inputs, signatures.infer_inputs(spec, batch))
-    answer = (
-        tuple(int(extent) for extent in outputs[signatures.LOGITS]["shape"][1:])
-        if signatures.LOGITS in outputs
-        else (0,)
-    )
-    classes = classes_of(spec, answer)
-    if spec.labels and classes != len(spec.labels):
-        raise ProgramInvalid(f"the program has {classes} classes, but task.json has {len(spec.labels)}")
-    return batch, answer
-
-
-def classes_of(spec: TaskSpec, answer: Sequence[int]) -> int:
-    """Return how many labels a network with this output shape has: a single logit distinguishes two classes."""
-    if is_single_logit(spec.kind, len(spec.labels), answer[-1]):
-        return len(spec.labels)
-    return answer[-1] - (BOX_NUMBERS if spec.kind == "detection" else 0)
-
-
-def _extent(detail: Mapping[str, Any] | None, axis: int) -> int:
-    """Return the extent of a tensor along `axis`, or 0 if there is none, which matches nothing."""
-    return int(detail["shape"][axis]) if detail is not None and len(detail["shape"]) else 0
 
 
 def _check_array(what: str, array: Array, shape: Sequence[int], dtype: np.dtype[Any] | None) -> None:

@@ -6,7 +6,10 @@ statistic (`TaskSpec.statistics`) its decrease, independent of the learning rate
 `infer(x, w0, w1, ...) -> logits`; for a detector a map of logits and boxes (`edgetrain.detection.centres`);
 `infer_features(x) -> features`, if a model begins with frozen layers (`TaskSpec.features`). `x` of the others is then the features;
 `measure(y, logits, mask) -> m0, m1, ...`, if a task defines its own metrics: the masked mean of each (`TaskSpec.own_metrics`).
-`project(weights with constraints) -> the same`, if a model has constraints (`TaskSpec.constrained`): hosts call it after each step.
+`project(weights with constraints) -> the same`, if a model has constraints (`TaskSpec.constrained`): hosts call it after each step;
+`unmasked(x) -> counted`, if a model masks padding (`TaskSpec.masked`): 1 for each label that counts, otherwise 0.
+
+The steps and `measure` of a `weighted` program also take `sample_weight`, a factor for each label (`edgetrain.runtime.weighting`).
 
 Weights are identified by position, `w0` being the first of `TaskSpec.weights`, because tensor names may contain characters that signatures
 do not allow. Batch sizes are fixed when the program is built. `mask` [batch] is 1 for an example and 0 for padding, and labels are float32:
@@ -20,7 +23,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import TaskSpec, TensorSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec, TensorSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 
 Array = npt.NDArray[Any]
@@ -32,6 +35,7 @@ INFER_FEATURES: Final = "infer_features"
 MEASURE: Final = "measure"
 PROJECT: Final = "project"
 TRAIN: Final = "train"
+UNMASKED: Final = "unmasked"
 
 X: Final = "x"
 MASK: Final = "mask"
@@ -40,6 +44,7 @@ NOISE: Final = "noise"
 LOSS: Final = "loss"
 LOGITS: Final = "logits"
 FEATURES: Final = "features"
+COUNTED: Final = "counted"
 
 
 def weight(position: int) -> str:
@@ -65,9 +70,15 @@ def step_inputs(spec: TaskSpec) -> list[TensorSpec]:
         *(batched(y, y.name, batch) for y in spec.y),
         TensorSpec(name=MASK, shape=(batch,)),
         TensorSpec(name=LEARNING_RATE, shape=()),
+        *weighting_inputs(spec),
         *([TensorSpec(name=NOISE, shape=(spec.noise,))] if spec.noise else []),
         *weight_tensors(spec),
     ]
+
+
+def weighting_inputs(spec: TaskSpec) -> list[TensorSpec]:
+    """Return the argument with the weights of a batch's labels, if the program has it."""
+    return [TensorSpec(name=SAMPLE_WEIGHT, shape=(spec.program_batch, *spec.steps))] if spec.weighted else []
 
 
 def step_outputs(spec: TaskSpec, name: str) -> list[TensorSpec]:

@@ -1,7 +1,7 @@
 """A client's batches, and the changes to a step before it is applied.
 
-A program returns s = lr * grad F_k(w): the gradient of the client's loss on the batch, times the learning rate. That is SGD's step. Adam
-needs the gradient itself, so the program then gets lr = 1, and Adam applies the learning rate                            (`Adam`).
+A program returns s = lr * grad F_k(w): the gradient of the client's loss on the batch, times the learning rate. That is plain SGD's step.
+Other optimisers need the gradient itself, so the program then gets lr = 1 (`edgetrain.runtime.optimizers`).
 
 FedProx (Li, Sahu, Zaheer, Sanjabi, Talwalkar, Smith: "Federated Optimization in Heterogeneous Networks", MLSys 2020, equation 2) lets a
 client minimise h_k(w) = F_k(w) + mu/2 |w - g|^2 with g the global model of the round. The proximal term is added outside the training
@@ -15,10 +15,8 @@ gradient, all tensors together, as one vector: if its norm is above C, it is sca
 FedSGD (McMahan et al. 2017, B = infinity and E = 1) is one batch with all examples                           (`batches`).
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import count, islice
-from math import sqrt
-from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -28,11 +26,6 @@ from edgetrain.federated.bounds import norm_of
 
 Float32 = npt.NDArray[np.float32]
 Rows = npt.NDArray[np.int64]
-
-#: Adam's decay of the first and the second moment, and its epsilon, as in the paper.
-BETA_1: Final = 0.9
-BETA_2: Final = 0.999
-EPSILON: Final = 1e-8
 
 
 def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:
@@ -82,45 +75,3 @@ def clip(steps: Sequence[Float32], longest: float) -> None:
     if norm > longest:
         for step in steps:
             step *= np.float32(longest / norm)
-
-
-class Adam:
-    """D. P. Kingma, J. Ba: "Adam: A Method for Stochastic Optimization" (ICLR 2015), algorithm 1 with the order of section 2.
-
-    With g the gradient of step t = 1, 2, ...:
-
-        m <- m + (1 - beta_1) (g - m),   v <- v + (1 - beta_2) (g^2 - v)
-        w <- w - lr sqrt(1 - beta_2^t) / (1 - beta_1^t) m / (sqrt(v) + epsilon)
-
-    If v continues from `earlier` steps, its t is larger by that number.
-    """
-
-    def __init__(self, shapes: Iterable[tuple[int, ...]]) -> None:
-        self._moments = [(np.zeros(shape, np.float32), np.zeros(shape, np.float32)) for shape in shapes]
-        self._steps = self._earlier = 0
-
-    def continue_from(self, roots: Iterable[Float32], earlier: int) -> None:
-        """Begin with second moments that count as the mean of `earlier` steps, given as the result of `roots`."""
-        self._earlier = earlier
-        for root, (_, second) in zip(roots, self._moments, strict=True):
-            np.multiply(root * root, np.float32(self._correction), out=second)
-
-    def roots(self) -> list[Float32]:
-        """Return the root of each tensor's bias-corrected second moment, after at least one step."""
-        return [np.sqrt(second / np.float32(self._correction)) for _, second in self._moments]
-
-    @property
-    def _correction(self) -> float:
-        return 1 - BETA_2 ** (self._earlier + self._steps)
-
-    def step(self, gradients: Sequence[Float32], learning_rate: float) -> None:
-        """Convert gradients into steps, in place; the tensors must have the same order each time."""
-        self._steps += 1
-        rate = np.float32(learning_rate * sqrt(self._correction) / (1 - BETA_1**self._steps))
-        for step, (first, second) in zip(gradients, self._moments, strict=True):
-            first += np.float32(1 - BETA_1) * (step - first)
-            second += np.float32(1 - BETA_2) * (step * step - second)
-            np.sqrt(second, out=step)
-            step += np.float32(EPSILON)
-            np.divide(first, step, out=step)
-            step *= rate

@@ -16,8 +16,9 @@ from edgetrain.federated.moments import without_moments
 from edgetrain.federated.privacy.private_sums import protect
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.formats import update_format_of
+from edgetrain.runtime.optimizers import Adam
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.runtime.steps import Adam, steps_of
+from edgetrain.runtime.steps import steps_of
 
 Tensors = Mapping[str, npt.NDArray[np.float32]]
 
@@ -52,8 +53,8 @@ def make_update(
     client, terms, rng = assignment.client, assignment.terms, assignment.draws()
     settings, exchanged = terms.settings, program.spec.exchanged(terms.settings)
     moments = [tensor.name for tensor in exchanged.weights if tensor.name.startswith(MOMENTS)]
-    adam = _continued(program, base, moments, terms, len(x))
-    outcome = program.train(without_moments(base), x, y, settings, rng, deadline=deadline, adam=adam, clock=clock)
+    adam = _continued(base, moments, terms, len(x))
+    outcome = program.train(without_moments(base), x, y, settings, rng, deadline=deadline, optimizer=adam, clock=clock)
     if outcome.stopped or clock() > deadline:
         raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
     trained = outcome.weights | ({} if adam is None else dict(zip(moments, adam.roots(), strict=True)))
@@ -70,9 +71,7 @@ def make_update(
     return TrainedUpdate(update_format_of(terms).encode(delta, exchanged, assignment, len(x)), len(x), loss)
 
 
-def _continued(
-    program: TrainingProgram, base: Tensors, moments: Sequence[str], terms: RoundTerms, examples: int
-) -> Adam | None:
+def _continued(base: Tensors, moments: Sequence[str], terms: RoundTerms, examples: int) -> Adam | None:
     """Return Adam with the global model's `moments`, or None if there are none. They count as if the client had trained in every round.
 
     Raises:
@@ -81,10 +80,10 @@ def _continued(
     found = base.keys() - without_moments(base).keys()
     if found != set(moments):
         raise DataInvalid(f"the global model has {len(found)} tensors of moments: expected {len(moments)}")
-    adam = program.adam_for(terms.settings) if moments else None
-    if adam is not None:
-        earlier = (terms.round - 1) * steps_of(examples, terms.settings)
-        adam.continue_from((base[name] for name in moments), earlier)
+    if not moments:
+        return None
+    adam = Adam((base[name].shape for name in moments), terms.settings.of_optimizer)
+    adam.continue_from((base[name] for name in moments), (terms.round - 1) * steps_of(examples, terms.settings))
     return adam
 
 

@@ -3,31 +3,34 @@
 import inspect
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
+from itertools import count
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, Kind, TaskSpec
 from edgetrain.datasets.arrays import Arrays, ArraySource, WithTestSet
-from edgetrain.datasets.frames import arrays_of, is_frame, split_frame
+from edgetrain.datasets.frames import array_of, arrays_of, is_frame, split_frame
+from edgetrain.datasets.owners import numbered
 from edgetrain.datasets.sources import ClientSource
+from edgetrain.datasets.table_source import TableSource
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import TaskNotFound, UsageError
-from edgetrain.sdk.data import Split, client_id
+from edgetrain.sdk.data import Split
 from edgetrain.sdk.data_options import BELONGING, DataOptions
-from edgetrain.sdk.data_sources import TEST_SHARE, TESTED, options_for_folder
+from edgetrain.sdk.data_sources import TEST_SHARE, TESTED, hold_out_of, options_for_folder, tables_of
 from edgetrain.sdk.own_data import CLIENTS
 from edgetrain.sdk.proposals import task_for
 from edgetrain.sdk.public.partitions import partition
 from edgetrain.sdk.reporter import Reporter
 from edgetrain.sdk.session import typed_task
-from edgetrain.tasks.base import Task
-from edgetrain.tasks.model_file import CLIENT
+from edgetrain.tables.table import table_of_frame
+from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.own import task_of_model
-from edgetrain.tasks.registry import check_free, get_task
+from edgetrain.tasks.registry import check_free, get_task, new_file
 
 RIGHT_DATA: Final = 'data={"north": (x1, y1), "south": (x2, y2)}'
 #: The name of the task of a Keras model in a simulation.
@@ -48,6 +51,9 @@ class Given:
     clients: int | None = None
     alpha: float | None = None
     labels: Sequence[str] | None = None
+    kind: Kind | None = None
+    class_weight: Any = None
+    example: tuple[int, ...] | None = None
     label_column: str | Sequence[str] | None = None
     client_column: str | None = None
     seed: int = 0
@@ -63,12 +69,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
         TaskNotFound, TaskInvalid, DataFileInvalid: the task or the data cannot be read.
     """
     if isinstance(given.task, str | os.PathLike) or _is_task(given.task):
-        _refuse(given, ("name", "labels"), "a task, which defines it: it is for a Keras model")
-    elif getattr(given.task, "compiled", False):
-        reporter.note(
-            f"Of `compile`, only the loss is used. Clients train {CLIENT.epochs} epochs with Adam at {CLIENT.learning_rate}, unless the "
-            "run sets epochs=, optimizer= or learning_rate=."
-        )
+        _refuse(given, ("name", "labels", "kind", "class_weight"), "a task, which defines it: it is for a Keras model")
     if isinstance(given.data, Split | ClientSource):
         _refuse(given, ("label_column", "client_column"), "this source of data")
         task = _task(given, None)
@@ -84,13 +85,23 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
                 raise UsageError(f"a Keras model needs data: expected {RIGHT_DATA}, or a folder")
             task = _task(given, None)
             yield task, _with_test(task, options.data(task, given.seed, reporter), given)
+    elif (frames := _frames(given)) is not None:
+        options = replace(_table_options(given), test_share=None if given.test is None else 0)
+        with (
+            task_for(typed_task(given.task), options, reporter, frames)
+            if isinstance(given.task, str | os.PathLike)
+            else nullcontext(_task(given, None)) as task
+        ):
+            source = TableSource(task, tables_of(options, frames), hold_out_of(options, given.seed))
+            yield task, _with_test(task, source, given)
     else:
         clients, columns = _clients(given)
         task = _task(given, clients)
         earlier = given.earlier_columns(task.name) if columns and given.earlier_columns else ()
+        earlier = earlier or getattr(getattr(task, "shapes", None), "inputs", ())
         if earlier != columns and set(earlier) == set(columns):
             order, columns = [columns.index(name) for name in earlier], earlier
-            clients = {name: (x[:, order], y) for name, (x, y) in clients.items()}
+            clients = {name: (x[:, order], *rest) for name, (x, *rest) in clients.items()}
         hold_out = HoldOut(TEST_SHARE if given.test is None else 0, given.seed, TESTED)
         yield task, _with_test(task, ArraySource(task, clients, hold_out, columns), given)
 
@@ -112,7 +123,7 @@ def _refuse(given: Given, names: Sequence[str], what: str) -> None:
 
 def task_named(model: Any, spec: TaskSpec) -> Task:
     """Return the task for a name, a file or a Keras model that was trained with this spec."""
-    return _task(Given(task=model, labels=spec.labels), None)
+    return _task(Given(task=model, labels=spec.labels, kind=spec.kind, example=spec.x.shape), None)
 
 
 def is_model(task: Any) -> bool:
@@ -136,17 +147,23 @@ def _task(given: Given, clients: Mapping[str, Arrays] | None) -> Task:
             f'the task is {type(model).__name__}: expected a name, a task\'s file or a Keras model, as in edgetrain.simulate("digits") or '
             f"edgetrain.simulate(keras_model, {RIGHT_DATA})"
         )
-    name, labels = given.name or UNNAMED, given.labels
+    name, labels, example = given.name or UNNAMED, given.labels, given.example
     check_free(name, "name")
     if clients:
-        xs, ys = zip(*clients.values(), strict=True)
-        if type(model).__name__ == "Sequential" and not model.built:
-            model.build((None, *xs[0].shape[1:]))
+        xs, ys = ([arrays[at] for arrays in clients.values()] for at in range(2))
+        example = xs[0].shape[1:]
         if labels is None and ys[0].dtype.kind in "US":
             labels = np.unique(np.concatenate([y.astype(str).ravel() for y in ys])).tolist()
         elif labels is None and not isinstance(given.label_column, str | None):
             labels = given.label_column
-    return task_of_model(model, name, labels)
+    return task_of_model(
+        model,
+        name,
+        example,
+        labels=None if labels is None else tuple(labels),
+        kind=given.kind,
+        class_weight=given.class_weight,
+    )
 
 
 # --- data
@@ -154,13 +171,17 @@ def _task(given: Given, clients: Mapping[str, Arrays] | None) -> Task:
 
 def _options(given: Given) -> DataOptions:
     """Return the options for data in files, or for the task's own."""
-    _refuse(given, ("client_column",), "data in files, which have one file or folder for each client")
     if not isinstance(given.label_column, str | None):
         raise UsageError("label_column is a list: expected one name for data in files; the task names several columns")
     options = given.data if isinstance(given.data, DataOptions) else DataOptions()
     if isinstance(given.data, str | os.PathLike):
         options = options_for_folder(Path(given.data))
-    more: dict[str, Any] = {"clients": given.clients, "alpha": given.alpha, "label_column": given.label_column}
+    more: dict[str, Any] = {
+        "clients": given.clients,
+        "alpha": given.alpha,
+        "label_column": given.label_column,
+        "client_column": given.client_column,
+    }
     options = replace(options, **{name: value for name, value in more.items() if value is not None})
     if (
         given.test is not None
@@ -171,6 +192,38 @@ def _options(given: Given) -> DataOptions:
     return options
 
 
+def _frames(given: Given) -> Mapping[str, Any] | None:
+    """Return DataFrames by name if they are raw rows: for a task with `columns`, or for a new one, which is generated."""
+    data, task = given.data, given.task
+    frames = (
+        {"data": data}
+        if is_frame(data)
+        else data
+        if isinstance(data, Mapping)
+        else dict(zip(map(numbered, count()), data, strict=False))
+        if isinstance(data, list)
+        else {}
+    )
+    if (
+        not frames
+        or not all(map(is_frame, frames.values()))
+        or is_model(task)
+        or not isinstance(given.label_column, str | None)
+    ):
+        return None
+    is_new = isinstance(task, str | os.PathLike) and new_file(typed_task(task)) is not None
+    return {str(name): frame for name, frame in frames.items()} if is_new or columns_of(_task(given, None)) else None
+
+
+def _table_options(given: Given) -> DataOptions:
+    """Return the options for DataFrames of raw rows."""
+    if not is_frame(given.data) or given.client_column is not None:
+        _refuse(given, ("clients", "alpha"), "data that are divided among clients already")
+    clients = given.clients or (CLIENTS if is_frame(given.data) and given.client_column is None else None)
+    label = given.label_column if isinstance(given.label_column, str) else None
+    return DataOptions(clients=clients, alpha=given.alpha, label_column=label, client_column=given.client_column)
+
+
 def _clients(given: Given) -> tuple[dict[str, Arrays], tuple[str, ...]]:
     """Return each client's arrays, and the names of their columns if they came from tables."""
     parts = {name: _pair(f"client {name}", part, given) for name, part in _parts(given).items()}
@@ -178,15 +231,25 @@ def _clients(given: Given) -> tuple[dict[str, Arrays], tuple[str, ...]]:
         raise UsageError(f"data is empty: expected {RIGHT_DATA}")
     first = next(iter(parts.values()))[0]
     columns = tuple(map(str, first.columns)) if is_frame(first) else ()
-    return {name: arrays_of(f"client {name}", x, y, columns) for name, (x, y) in parts.items()}, columns
+    return {
+        name: (*arrays_of(f"client {name}", x, y, columns), *map(np.asarray, rest))
+        for name, (x, y, *rest) in parts.items()
+    }, columns
 
 
 def _parts(given: Given) -> Mapping[str, Any]:
     """Return the data of each client by its name; data without owners are divided."""
     data, owner = given.data, given.client_column
     if owner is None and (is_frame(data) or _is_pair(data)):
-        x, y = _pair("data", data, given)
-        return partition(x, y, CLIENTS if given.clients is None else given.clients, alpha=given.alpha, seed=given.seed)
+        x, y, *weights = _pair("data", data, given)
+        arguments: dict[str, Any] = {
+            "clients": CLIENTS if given.clients is None else given.clients,
+            "alpha": given.alpha,
+            "seed": given.seed,
+        }
+        parts = partition(x, y, **arguments)
+        weighted = [partition(one, y, **arguments) for one in weights]  # the same labels and seed give the same rows
+        return {name: (*part, *(one[name][0] for one in weighted)) for name, part in parts.items()}
     _refuse(given, ("clients", "alpha"), "data that are divided among clients already")
     if owner is not None:
         if not is_frame(data) or owner not in data.columns or data[owner].isna().any():
@@ -199,29 +262,43 @@ def _parts(given: Given) -> Mapping[str, Any]:
             raise UsageError(f"two clients have the same name as text: expected different names, as in {RIGHT_DATA}")
         return {str(name): part for name, part in data.items()}
     if isinstance(data, list | tuple):
-        return {client_id(number): part for number, part in enumerate(data)}
+        return {numbered(number): part for number, part in enumerate(data)}
     raise UsageError(
         f"data is {type(data).__name__}: expected {RIGHT_DATA}, one (x, y) or DataFrame to divide, or a folder"
     )
 
 
 def _is_pair(value: Any) -> bool:
-    """Return whether the value is `(x, y)`, and not the data of two clients."""
-    if not isinstance(value, list | tuple) or len(value) != len(("x", "y")):
+    """Return whether the value is `(x, y)` or `(x, y, sample_weight)`, and not the data of several clients."""
+    if not isinstance(value, list | tuple) or len(value) not in (2, 3):
         return False
     is_a_client = is_frame(value[1]) and is_frame(value[0]) and list(value[0].columns) == list(value[1].columns)
     return not is_a_client and not isinstance(value[0], tuple) and not hasattr(value[0], "element_spec")
 
 
-def _pair(where: str, part: Any, given: Given) -> tuple[Any, Any]:
+def _pair(where: str, part: Any, given: Given) -> tuple[Any, ...]:
     if is_frame(part):
         owners = [name for name in (given.client_column,) if name in part.columns]
-        return split_frame(where, part.drop(columns=owners), given.label_column or "label")
+        weights = [name for name in (SAMPLE_WEIGHT,) if name in part.columns]
+        return *split_frame(where, part.drop(columns=owners + weights), given.label_column or "label"), *(
+            part[name] for name in weights
+        )
     if not _is_pair(part):
         raise UsageError(
             f"{where} is {type(part).__name__}: expected (x, y) with arrays, or a DataFrame, as in {RIGHT_DATA}, test=(x, y)"
         )
-    return part[0], part[1]
+    return _joined(where, part[0], given.task) if isinstance(part[0], Mapping) else part[0], *part[1:]
+
+
+def _joined(where: str, inputs: Mapping[str, Any], model: Any) -> Any:
+    """Return the arrays of a Keras model's named inputs as one, in their declared order."""
+    from edgetrain.tasks.models import inputs_of
+
+    names = [*inputs_of(model)] if getattr(model, "inputs", None) else [*inputs]
+    if set(names) != set(inputs):
+        raise UsageError(f"{where} has the inputs {', '.join(map(str, inputs))}: expected {', '.join(names)}")
+    arrays = [array_of(f"{where}: {name}", inputs[name]) for name in names]
+    return np.concatenate([array.reshape(len(array), -1) if array.ndim == 1 else array for array in arrays], -1)
 
 
 def _with_test(task: Task, data: Split | ClientSource, given: Given) -> Split | ClientSource:
@@ -229,7 +306,11 @@ def _with_test(task: Task, data: Split | ClientSource, given: Given) -> Split | 
         return data
     if isinstance(data, Split) or task.kind == "detection":
         raise UsageError(f"test= cannot be combined with these data of task {task.name}, which have their own test set")
-    x, y = _pair("test", given.test, given)
+    if is_frame(given.test) and isinstance(data, TableSource):
+        return WithTestSet(task, data, data.encoded(table_of_frame("test", given.test)))
+    x, y, *weights = _pair("test", given.test, given)
+    if weights:
+        raise UsageError(f"test has a {SAMPLE_WEIGHT}, but metrics are not weighted: expected test=(x, y)")
     if is_frame(x) and not isinstance(data, ArraySource):
         raise UsageError(
             "test is a DataFrame, but the data are files: expected test=(x, y) with arrays in the order of their columns"

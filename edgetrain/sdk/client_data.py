@@ -13,7 +13,7 @@ from edgetrain import __version__, keys, limits
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.errors import DataFileInvalid, DataInvalid
-from edgetrain.sdk.data import dataset_id_of, encoded_pieces, make_current, store_examples, store_index
+from edgetrain.sdk.data import Check, dataset_id_of, encoded_pieces, make_current, store_examples, store_index
 from edgetrain.sdk.encoding import Counts, count_labels, encoding_of, identity_of
 from edgetrain.sdk.federation import Federation
 from edgetrain.sdk.sampled_tests import HeldOutSample
@@ -53,7 +53,7 @@ class _Import:
         key = key_of(self.task, self.dataset_id, part.client)
         digest = self._compared(key, part) if key in self.existing else None
         if digest is None:
-            digest = store_examples(self.data, key, part.x, part.y).sha256
+            digest = store_examples(self.data, key, part.x, part.y, part.sample_weight).sha256
         entry = ClientData(client=part.client, key=key, num_examples=len(part.y), sha256=digest)
         if part.held_out:
             self.client_tests[part.client] = entry
@@ -67,7 +67,7 @@ class _Import:
         if stored is None:
             return None
         digest = hashlib.sha256()
-        for piece in encoded_pieces(part.x, part.y):
+        for piece in encoded_pieces(part.x, part.y, part.sample_weight):
             digest.update(piece)
         stored_digest = stored.sha256 or sha256_of(self.data.open(key, version_id=stored.version_id, size=stored.size))
         if stored_digest != digest.hexdigest():
@@ -104,6 +104,7 @@ def store_clients(
     seed: int = 0,
     test_examples: int = TEST_EXAMPLES,
     progress: Callable[[int, int], None] | None = None,
+    check: Check | None = None,
 ) -> DataIndex:
     """Store each client's training and test examples and their index. Runs use them only after `make_current`.
 
@@ -130,7 +131,7 @@ def store_clients(
     if pictures is not None:  # a function holds them in memory
         test_examples = min(test_examples, max(1, limits.MEASURED_PICTURES_BYTES // task.x.size))
     tests, validations = HeldOutSample(test_examples, seed), HeldOutSample(test_examples, seed)
-    for number, held_out in enumerate(_stored(done, source)):
+    for number, held_out in enumerate(_stored(done, source, check)):
         if held_out is not None and (held_out.client == NO_CLIENT or not source.has_common_test):
             (validations if held_out.validation else tests).add(held_out.client, held_out.x, held_out.y)
         if progress is not None:
@@ -175,12 +176,14 @@ def columns_now(data: ObjectStore, task: str) -> tuple[str, ...]:
     return () if index is None else index.columns
 
 
-def _stored(done: _Import, source: ClientSource) -> Iterator[ClientPart | None]:
+def _stored(done: _Import, source: ClientSource, check: Check | None) -> Iterator[ClientPart | None]:
     """Store the parts in parallel, and yield the result of each in order (None for a training part)."""
     waiting: deque[Future[ClientPart | None]] = deque()
     pool = ThreadPoolExecutor(UPLOADS, thread_name_prefix="import")
     try:
         for part in source:
+            if check is not None:
+                check(f"client {part.client}" if part.client else "the test set", part.x)
             waiting.append(pool.submit(done.put, part))
             if len(waiting) == 2 * UPLOADS:
                 yield waiting.popleft().result()

@@ -11,7 +11,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import __version__, keys, limits
-from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientData, DataIndex, DatasetPointer, FileEntry, TensorSpec
+from edgetrain.datasets.owners import numbered
 from edgetrain.datasets.sources import Rows
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
@@ -29,6 +30,10 @@ JSON = "application/json"
 ID_DIGITS = 32
 #: Approximate size of the pieces in which examples are encoded.
 PIECE_BYTES = 4 * limits.MIB
+
+
+#: Checks examples against the model. The text is the beginning of an error message.
+Check = Callable[[str, Rows], None]
 
 
 @dataclass(frozen=True)
@@ -56,7 +61,11 @@ def import_data(
 
 
 def store_split(
-    federation: Federation, task: Task, split: Split, progress: Callable[[int, int], None] | None = None
+    federation: Federation,
+    task: Task,
+    split: Split,
+    progress: Callable[[int, int], None] | None = None,
+    check: Check | None = None,
 ) -> DataIndex:
     """Store the task's data, one object per client, and their index. Runs use them only after `make_current`.
 
@@ -68,6 +77,13 @@ def store_split(
         DataInvalid: a stored object of this data set was modified.
     """
     examples = load_examples(task)
+    if examples.sample_weight is not None and task.weighted is not True and task.class_weight is None:
+        raise UsageError(
+            f"the examples of task {task.name} have a {SAMPLE_WEIGHT}: expected `weighted = True` in the task, too"
+        )
+    if check is not None:
+        check(f"task {task.name}", examples.x)
+        check(f"the test set of task {task.name}", examples.test_x)
     bodies = split_bodies(examples, split)
     test = encode_examples(examples.test_x, examples.test_y)
     source = {"split": "dirichlet", **asdict(split), "imported_with": __version__}
@@ -79,7 +95,7 @@ def store_split(
     for number, (body, count) in enumerate(bodies):
         if progress is not None:
             progress(number, total)
-        client = client_id(number)
+        client = numbered(number)
         key = keys.client_data(task.name, dataset_id, client)
         clients.append(store_part(federation.data, key, client, body, count))
     test_file = store_test(federation.data, task.name, dataset_id, test)
@@ -98,20 +114,26 @@ def store_split(
     return store_index(federation.data, index)
 
 
-def client_id(number: int) -> str:
-    """Return the id of a client by its number, with at least three digits."""
-    return f"client-{number:03d}"
+def encode_examples(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None) -> bytes:
+    """Encode examples for DataBucket: safetensors `x` [n, ...], float32 or uint8 for images, and `y` [n, ...], int32 or float32.
+
+    The examples' weights, if they have any, follow as float32.
+    """
+    return b"".join(encoded_pieces(x, y, sample_weight))
 
 
-def encode_examples(x: Rows, y: npt.NDArray[Any]) -> bytes:
-    """Encode examples for DataBucket: safetensors `x` [n, ...], float32 or uint8 for images, and `y` [n, ...], int32 or float32."""
-    return b"".join(encoded_pieces(x, y))
-
-
-def encoded_pieces(x: Rows, y: npt.NDArray[Any]) -> Iterator[bytes]:
+def encoded_pieces(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None) -> Iterator[bytes]:
     """Yield the bytes of `encode_examples` in pieces, so that `x` does not need to fit in memory."""
-    kinds = {X: "uint8" if x.dtype == np.uint8 else "float32", Y: "float32" if y.dtype.kind == "f" else "int32"}
-    arrays: tuple[tuple[str, Rows], ...] = ((X, x), (Y, y))
+    kinds = {
+        X: "uint8" if x.dtype == np.uint8 else "float32",
+        Y: "float32" if y.dtype.kind == "f" else "int32",
+        SAMPLE_WEIGHT: "float32",
+    }
+    arrays: tuple[tuple[str, Rows], ...] = (
+        (X, x),
+        (Y, y),
+        *([] if sample_weight is None else [(SAMPLE_WEIGHT, sample_weight)]),
+    )
     yield weights.header_bytes([TensorSpec(name=name, shape=a.shape, dtype=kinds[name]) for name, a in arrays])
     for name, array in arrays:
         kind = np.dtype(kinds[name]).newbyteorder("<")
@@ -126,7 +148,8 @@ def split_bodies(examples: Examples, split: Split) -> list[tuple[bytes, int]]:
         parts = dirichlet(groups_of(examples.y), split.clients, split.alpha, split.seed)
     except ValueError as error:
         raise UsageError(str(error)) from error
-    return [(encode_examples(examples.x[part], examples.y[part]), len(part)) for part in parts]
+    arrays = [array for array in (examples.x, examples.y, examples.sample_weight) if array is not None]
+    return [(encode_examples(*(array[part] for array in arrays)), len(part)) for part in parts]
 
 
 def dataset_id_of(task: str, parameters: Mapping[str, Any], digests: Sequence[str]) -> str:
@@ -147,11 +170,13 @@ def store(data: ObjectStore, key: str, body: bytes) -> None:
         raise DataInvalid(f"{key} has unexpected content: an imported data set was modified")
 
 
-def store_examples(data: ObjectStore, key: str, x: Rows, y: npt.NDArray[Any]) -> StoredObject:
+def store_examples(
+    data: ObjectStore, key: str, x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None
+) -> StoredObject:
     """Encode and store examples in pieces, unless the object exists."""
     writer = data.writer(key)
     try:
-        for piece in encoded_pieces(x, y):
+        for piece in encoded_pieces(x, y, sample_weight):
             writer.write(piece)
         return writer.finish().stored
     except BaseException:

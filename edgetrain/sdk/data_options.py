@@ -18,20 +18,24 @@ if TYPE_CHECKING:
 #: Option for a data source -> the options that can be combined with it.
 BELONGING: Final = {
     "leaf": set[str](),
-    "npz": {"test_share"},
-    "csv": {"test_share", "label_column", "learn", "encoding"},
+    "npz": {"test_share", "test_last"},
+    "csv": {"test_share", "test_last", "label_column", "learn", "encoding", "clients", "alpha", "client_column"}
+    | {"ignore_column", "keep_column", "missing", "header", "no_header", "totals", "date_order"},
     "generate_writers": {"test_share"},
     "coco": {"images", "test_share", "clients"},
     "voc": {"test_share", "clients", "encoding"},
     "yolo": {"test_share", "clients", "encoding"},
     "dataset": {"test_share", "clients"},
     "generate": set[str](),
-    "images": {"test_share"},
+    "images": {"test_share", "clients"},
 }
+#: Options that say how the file of a table is read.
+READING: Final = ("encoding", "header", "no_header", "missing", "totals")
 OF_THE_TASKS_OWN: Final = {"clients", "alpha"}
 
 SPLIT: Final = "Clients and test set"
 FOLDERS: Final = "Your own data, one part per client"
+TABLES: Final = "Tables"
 PICTURES: Final = "Images"
 
 
@@ -40,6 +44,20 @@ class Learned(StrEnum):
 
     CLASSES = "classes"
     NUMBERS = "numbers"
+
+
+class Totals(StrEnum):
+    """What happens to a row that may be a total."""
+
+    SKIP = "skip"
+    KEEP = "keep"
+
+
+class DateOrder(StrEnum):
+    """Order of day and month."""
+
+    DAY_FIRST = "day-first"
+    MONTH_FIRST = "month-first"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,15 +71,14 @@ class DataOptions:
 
     clients: Annotated[
         int | None,
-        Option(
-            SPLIT, "Number of clients to split the task's own data (default: 20) or images with boxes over.", least=1
-        ),
+        Option(SPLIT, "Number of clients to split the task's own data (default: 20), tables or images over.", least=1),
     ] = None
     alpha: Annotated[
         float | None,
         Option(
             SPLIT,
-            "Dirichlet alpha of the split: small values give each client few labels, large values make clients alike (default: 0.3).",
+            "Dirichlet alpha of the split: small values give each client few labels, large values make clients alike (default: "
+            "0.3; tables are split evenly).",
         ),
     ] = None
     test_share: Annotated[
@@ -73,6 +90,9 @@ class DataOptions:
             metavar="SHARE",
         ),
     ] = None
+    test_last: Annotated[
+        bool | None, Option(SPLIT, "--csv, --npz: for series, take each client's last examples as its test set.")
+    ] = None
     leaf: Annotated[
         Path | str | None, Option(FOLDERS, "Folder in LEAF's layout: `train/*.json` and `test/*.json`.", metavar="DIR")
     ] = None
@@ -82,21 +102,48 @@ class DataOptions:
     csv: Annotated[
         Path | str | None,
         Option(
-            FOLDERS,
-            "Folder with one table per client: .csv or other text, .xlsx or another workbook, or .parquet.",
+            TABLES,
+            "A table, or a folder with one per client: .csv or other text, .xlsx or another workbook, or .parquet.",
             flags=("--csv", "--tables"),
-            metavar="DIR",
+            metavar="DIR|FILE",
         ),
     ] = None
     label_column: Annotated[
-        str | None, Option(FOLDERS, "--csv: the label column (default: label, or the name of the number to predict).")
+        str | None, Option(TABLES, "The label column (default: label, or the name of the number to predict).")
     ] = None
     learn: Annotated[
         Learned | Literal["classes", "numbers"] | None,
         Option(
-            FOLDERS,
-            "--csv for a new task: content of the label column (default: classes for words and a few whole numbers).",
+            TABLES,
+            "For a new task: content of the label column (default: classes for words and a few whole numbers).",
         ),
+    ] = None
+    client_column: Annotated[str | None, Option(TABLES, "The column with the client of each row.", metavar="NAME")] = (
+        None
+    )
+    ignore_column: Annotated[
+        list[str] | str | None, Option(TABLES, "A column to leave out. Repeat it for several.", metavar="NAME")
+    ] = None
+    keep_column: Annotated[
+        list[str] | str | None,
+        Option(
+            TABLES, "A column that is an input, although it looks like an id or has many categories.", metavar="NAME"
+        ),
+    ] = None
+    missing: Annotated[
+        list[str] | str | None,
+        Option(TABLES, "Further text that stands for a gap, such as -999. Repeat it for several.", metavar="TEXT"),
+    ] = None
+    header: Annotated[
+        bool | None, Option(TABLES, "The first row has the names of the columns, although they are numbers.")
+    ] = None
+    no_header: Annotated[bool | None, Option(TABLES, "No row has names. The columns are called 1, 2 and so on.")] = None
+    totals: Annotated[
+        Totals | Literal["skip", "keep"] | None, Option(TABLES, "What to do with a last row that may be a total.")
+    ] = None
+    date_order: Annotated[
+        DateOrder | Literal["day-first", "month-first"] | None,
+        Option(TABLES, "For a new task: the meaning of 01/02/2024, if no other date shows it."),
     ] = None
     encoding: Annotated[
         str | None,
@@ -147,7 +194,8 @@ class DataOptions:
         Path | str | None,
         Option(
             PICTURES,
-            "With --coco: the folder of its images. Without: a folder with one subfolder per client, and one per class in each.",
+            "With --coco: the folder of its images. Without: a folder with one subfolder per client, and one per class in each; "
+            "or only those of classes, with --clients.",
             metavar="DIR",
         ),
     ] = None
@@ -163,7 +211,11 @@ class DataOptions:
 
     def given(self) -> list[str]:
         """Return the names of the options that are set."""
-        return [field.name for field in fields(self) if getattr(self, field.name) is not None]
+        return [
+            field.name
+            for field in fields(self)
+            if getattr(self, field.name) is not None and getattr(self, field.name) is not False
+        ]
 
     def path(self, name: str) -> Path | None:
         """Return the option of this name as a path."""
@@ -186,6 +238,11 @@ class DataOptions:
                 raise UsageError(
                     f"{flag(name)} cannot be combined with {flag(kind) if kind else 'the data that comes with the task'}"
                 )
+        for pair in (("header", "no_header"), ("clients", "client_column")):
+            if set(pair) <= set(given):
+                raise UsageError(f"{' and '.join(map(flag, pair))} cannot be combined: expected only one of them")
+        if kind == "csv" and self.alpha is not None and self.clients is None:
+            raise UsageError("--alpha is for tables that are divided: expected --clients, too")
         return kind
 
     def data(self, task: "Task", seed: int, reporter: Reporter = SILENT) -> "Split | ClientSource":

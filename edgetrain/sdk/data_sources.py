@@ -1,9 +1,9 @@
 """Opens the source of data that the data options name."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.datasets.train_test_split import HoldOut
@@ -15,7 +15,9 @@ from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.datasets.annotated_folder import AnnotatedFolder
+    from edgetrain.datasets.table_files import Tables
     from edgetrain.sdk.data_options import DataOptions
+    from edgetrain.tables.reading import Reading
 
 TEST_SHARE: Final = 0.1
 #: Smallest test set over all clients, as far as a fifth of their examples is enough for it.
@@ -24,14 +26,15 @@ TESTED: Final = 100
 
 def source_of(options: "DataOptions", task: Task, seed: int, reporter: Reporter) -> ClientSource:
     """Return the source that the options name. See `DataOptions.data` for the errors."""
-    from edgetrain.datasets.client_files import CsvSource, NpzSource
+    from edgetrain.datasets.client_files import NpzSource
 
-    share = options.test_share
-    hold_out = HoldOut(TEST_SHARE, seed, TESTED) if share is None else HoldOut(share, seed)
+    hold_out = hold_out_of(options, seed)
     if options.npz is not None:
         return NpzSource(task, existing_folder("--npz", options.npz), hold_out)
     if options.csv is not None:
-        return CsvSource(task, existing_folder("--csv", options.csv), hold_out, options.label_column, options.encoding)
+        from edgetrain.datasets.table_source import TableSource
+
+        return TableSource(task, tables_of(options), hold_out)
     if options.leaf is not None:
         from edgetrain.datasets.leaf import LeafSource
 
@@ -41,8 +44,67 @@ def source_of(options: "DataOptions", task: Task, seed: int, reporter: Reporter)
     if options.images is not None and options.coco is None:
         from edgetrain.datasets.class_folders import ClassFolders
 
-        return ClassFolders(task, existing_folder("--images", options.images), hold_out)
+        return ClassFolders(
+            task,
+            existing_folder("--images", options.images),
+            hold_out,
+            options.clients,
+            has_share=options.test_share is not None,
+        )
     return _pictures(options, task, seed, hold_out, reporter)
+
+
+def hold_out_of(options: "DataOptions", seed: int) -> HoldOut:
+    """Return the choice of test examples."""
+    share = options.test_share
+    return replace(
+        HoldOut(TEST_SHARE, seed, TESTED) if share is None else HoldOut(share, seed), last=bool(options.test_last)
+    )
+
+
+def tables_of(options: "DataOptions", frames: Mapping[str, Any] | None = None) -> "Tables":
+    """Return the tables of `--csv`, or these DataFrames.
+
+    Raises:
+        UsageError: they do not exist, or a single file has no clients.
+        DataFileInvalid: a folder does not have the expected layout.
+    """
+    from edgetrain.datasets.table_files import TableOptions, Tables
+
+    given = frames or _existing("--csv", options.csv or "", "a table, or a folder with one for each client")
+    if isinstance(given, Path) and given.is_file() and options.clients is None and options.client_column is None:
+        raise UsageError(f"--csv {given} is one file: expected --client-column NAME or --clients N, too")
+    day_first = (
+        None
+        if options.date_order is None
+        else _chosen("date_order", options.date_order, ("day-first", "month-first")) == "day-first"
+    )
+    columns = options.label_column, options.client_column, options.clients, options.alpha
+    return Tables(
+        given,
+        TableOptions(
+            reading_of(options), *columns, _several(options.ignore_column), _several(options.keep_column), day_first
+        ),
+    )
+
+
+def reading_of(options: "DataOptions") -> "Reading":
+    """Return what the options say about the files of tables."""
+    from edgetrain.tables.reading import Reading
+
+    header = False if options.no_header else options.header or None
+    totals = None if options.totals is None else _chosen("totals", options.totals, ("skip", "keep"))
+    return Reading(encoding=options.encoding, header=header, totals=totals, missing=_several(options.missing))
+
+
+def _chosen(name: str, value: str, choices: Sequence[str]) -> Any:
+    if value not in choices:
+        raise UsageError(f"{name} is {value!r}: expected {' or '.join(choices)}")
+    return str(value)
+
+
+def _several(given: Sequence[str] | str | None) -> tuple[str, ...]:
+    return () if given is None else tuple(map(str, given)) if isinstance(given, list | tuple) else (str(given),)
 
 
 def existing_folder(option: str, given: Path | str) -> Path:
@@ -138,25 +200,27 @@ def _existing(option: str, given: Path | str, expected: str) -> Path:
 
 
 def options_for_folder(given: Path) -> "DataOptions":
-    """Return the option that reads a folder, by the files in it.
+    """Return the option that reads a table, or a folder by the files in it.
 
     Raises:
         UsageError: it is not a folder, or has no known layout.
     """
-    from edgetrain.datasets.client_files import CsvSource
     from edgetrain.datasets.formats import COCO, VOC, YOLO, formats_in
     from edgetrain.sdk.data_options import DataOptions
+    from edgetrain.tables.sheets import ENDINGS
 
     folder = from_home(given)
+    if folder.is_file() and folder.suffix.lower() != ".npz":
+        return DataOptions(csv=folder)
     if not folder.is_dir():
         raise UsageError(
-            f'data is {given}, which is not a folder: expected one with a file for each client, as in data="stations"'
+            f'data is {given}, which is not a table or a folder: expected one with a file for each client, as in data="stations"'
         )
     shown = shown_in(folder)
     endings = {path.suffix.lower() for path in shown if path.is_file()}
     if ".npz" in endings:
         return DataOptions(npz=folder)
-    if endings & set(CsvSource.endings) - {".txt"}:
+    if endings & set(ENDINGS) - {".txt"}:
         return DataOptions(csv=folder)
     found = formats_in(folder)
     for known, options in (

@@ -50,6 +50,14 @@ class HoldOutDocument(Document):
     tested_examples: int = Field(description="Number of examples in these test sets.")
 
 
+class TaskSetting(Document):
+    """A setting of a task's training."""
+
+    name: str
+    value: str = Field(description="As it is shown.")
+    origin: str = Field(description="`the task`, `compile`, `the model` (its shapes), or `default`.")
+
+
 class TaskDocument(Document):
     """`edgetrain tasks show --json`, and an entry of `edgetrain tasks list --json`."""
 
@@ -73,6 +81,7 @@ class TaskDocument(Document):
         default=None,
         description="Training engine of the first model on this machine; null before its program is built, and in lists.",
     )
+    settings: tuple[TaskSetting, ...] = ()
 
 
 class TasksDocument(Document):
@@ -107,6 +116,7 @@ class TrainDocument(Document):
     metrics: dict[str, float] = Field(description="Metrics on the same test set as for a federation.")
     seconds: float
     folder: str = Field(description="Folder with the same layout as /opt/ml in a SageMaker training job.")
+    notes: tuple[str, ...] = Field(default=(), description="Each row, column and file of the data that was left out.")
 
 
 class TrainingDocument(Document):

@@ -7,6 +7,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import Encoding
 from edgetrain.datasets.sources import ENCODING
+from edgetrain.federated.data_and_program import columns_sha256
 from edgetrain.tasks.base import Task
 
 Counts = npt.NDArray[np.int64]
@@ -15,7 +16,15 @@ Counts = npt.NDArray[np.int64]
 def encoding_of(task: Task, labels: tuple[str, ...] = ()) -> Encoding:
     """Return the encoding that this version uses for the task. `labels` are those from the data, if any."""
     kind = task.kind if task.kind in ("multilabel", "regression") else None
-    return Encoding(version=ENCODING, labels=labels or task.labels, x=task.x, y=task.y, kind=kind)
+    return Encoding(
+        version=ENCODING,
+        labels=labels or task.labels,
+        x=task.x,
+        y=task.y,
+        kind=kind,
+        weighted=task.weighted is True,
+        columns=columns_sha256(task),
+    )
 
 
 def identity_of(task: Task, encoding: Encoding) -> dict[str, Any]:

@@ -54,9 +54,10 @@ def import_task(
     task = fitted_task(task, split, model)
     built = built or load_or_build(task, model, progress=progress)
     if isinstance(split, Split):
-        index = store_split(federation, task, split, stored)
+        index = store_split(federation, task, split, stored, built.check_ids)
     else:
-        index = store_clients(federation, task, split, seed=seed, progress=stored)
+        index = store_clients(federation, task, split, seed=seed, progress=stored, check=built.check_ids)
+    built = built.for_data(index)
     program, uploaded = store_build(federation.models, task, built)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
     use_program(federation.models, program, in_use=program_in_use(federation, task.name))

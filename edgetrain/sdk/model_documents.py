@@ -132,8 +132,25 @@ class PromoteDocument(Document):
     endpoint: str = Field(description="Name of the SageMaker endpoint.")
 
 
+class PredictionsDocument(Document):
+    """`edgetrain predict --json`."""
+
+    labels: tuple[str, ...]
+    values: list[list[float]] = Field(
+        description="For each row and each label, the probability or the predicted number."
+    )
+    classes: tuple[str, ...] | None = Field(
+        description="The most likely class of each row; null if the task has no classes."
+    )
+    lines: list[int] = Field(description="The number of each row in the file.")
+    notes: tuple[str, ...] = Field(
+        description="Each row and column that was left out, filled gaps, and unknown categories."
+    )
+
+
 #: Name of the schema's file -> the document.
 MODEL_DOCUMENTS: dict[str, type[Document]] = {
+    "predict": PredictionsDocument,
     "model": ModelVersion,
     "models": ModelsDocument,
     "download": DownloadDocument,

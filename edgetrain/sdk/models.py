@@ -10,7 +10,7 @@ from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
 from edgetrain.sdk.federation import Federation
 from edgetrain.sdk.model_documents import VerifiedFile
 from edgetrain.sdk.whole_files import replace_file
-from edgetrain.stores.base import read_record, sha256_of
+from edgetrain.stores.base import ObjectStore, read_record, sha256_of
 
 
 def list_models(federation: Federation, task: str | None = None) -> Iterator[Manifest]:
@@ -76,3 +76,9 @@ def _checked(federation: Federation, entry: FileEntry) -> bytes:
     if len(body) != entry.size or hashlib.sha256(body).hexdigest() != entry.sha256:
         raise DataInvalid(f"{entry.key}: the stored file does not match the SHA-256 {entry.sha256} in the manifest")
     return body
+
+
+def frozen_model(models: ObjectStore, task: str, version: int) -> bytes | None:
+    """Return a version's `model.tflite`, or None if it has none."""
+    key = keys.model_file(task, version, keys.MODEL_FILE)
+    return None if models.find(key) is None else models.get(key)

@@ -1,9 +1,9 @@
 """Generates a task for users' data, and writes it to a file."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from edgetrain.errors import UsageError
 from edgetrain.sdk.data_options import DataOptions
@@ -11,13 +11,16 @@ from edgetrain.sdk.data_options import Learned as Kind
 from edgetrain.sdk.reporter import SILENT, Reporter
 
 if TYPE_CHECKING:
-    from edgetrain.datasets.tables.survey import Learned
+    from edgetrain.datasets.table_files import Tables
+    from edgetrain.datasets.table_survey import Learned
     from edgetrain.tasks.base import Task
 
 
 @contextmanager
-def task_for(name: str, options: DataOptions, reporter: Reporter = SILENT) -> Iterator["Task"]:
-    """Yield the task of this name. If it does not exist, generate it from tables or from folders of images.
+def task_for(
+    name: str, options: DataOptions, reporter: Reporter = SILENT, frames: Mapping[str, Any] | None = None
+) -> Iterator["Task"]:
+    """Yield the task of this name. If it does not exist, generate it from tables, which may be these `frames`, or from folders of images.
 
     The file of a generated task is removed if the block raises, because the data may have been wrong.
 
@@ -25,24 +28,24 @@ def task_for(name: str, options: DataOptions, reporter: Reporter = SILENT) -> It
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
         DataFileInvalid: the data cannot be read.
     """
-    from edgetrain.sdk.data_sources import existing_folder
+    from edgetrain.sdk.data_sources import existing_folder, tables_of
     from edgetrain.tasks.new_task import write_new
     from edgetrain.tasks.registry import get_task, new_file
 
-    kind = options.source()
-    folder = options.path("images" if kind == "images" else "csv")
+    kind = "csv" if frames else options.source()
     learned: Learned | None = None if options.learn is None else Kind(options.learn).value
-    file = None if folder is None else new_file(name)
-    if folder is None or file is None:
-        if learned is not None:
+    file = new_file(name) if kind in ("csv", "images") else None
+    if file is None:
+        task = get_task(name)
+        if learned is not None and (learned == "numbers") != (task.kind == "regression"):
             raise UsageError(f"--learn is only for new tasks: task {name} exists already")
-        yield get_task(name)
+        yield task
         return
-    existing_folder(f"--{kind}", folder)
+    folder = "the DataFrames" if frames else options.path(kind or "")
     if kind == "images":
-        source, reasons = _from_pictures(folder)
+        source, reasons = _from_pictures(existing_folder("--images", options.images or ""), options.clients)
     else:
-        source, reasons = _from_tables(folder, options.label_column, learned, options.encoding)
+        source, reasons = _from_tables(tables_of(options, frames), learned, is_series=bool(options.test_last))
     write_new(file, source)
     try:
         reporter.note(f"Task {name} does not exist yet. Generated {file} from the data in {folder}:")
@@ -55,29 +58,40 @@ def task_for(name: str, options: DataOptions, reporter: Reporter = SILENT) -> It
         raise
 
 
-def _from_tables(
-    folder: Path, label_column: str | None, learned: "Learned | None", encoding: str | None
-) -> tuple[str, list[str]]:
+def _from_tables(tables: "Tables", learned: "Learned | None", *, is_series: bool) -> tuple[str, list[str]]:
     """Return the source code of a task, and the reasons for its settings."""
     from edgetrain.datasets.proposals import task_source
-    from edgetrain.datasets.tables.survey import survey_tables
+    from edgetrain.datasets.table_survey import survey_tables
+    from edgetrain.tables import Date
 
-    survey = survey_tables(folder, label_column, learned, encoding)
+    survey = survey_tables(tables, learned)
     what, other = (f"{len(survey.classes)} classes", "numbers") if survey.classes else ("numbers", "classes")
     column = f" ({survey.why_column}; use --label-column to change it)" if survey.why_column else ""
     reasons = [
         f"The label column is {survey.label}{column}.",
         f"It contains {what}, because {survey.why} (use --learn {other} to change it).",
+        *(
+            f"The column {name} is left out, because {reason} (use --keep-column to change it)."
+            for name, reason in survey.left_out.items()
+        ),
     ]
+    if not is_series and any(isinstance(column, Date) for column in survey.columns.columns):
+        reasons.append(
+            "If the rows are a time series, a random test set makes the model look better than it is (use --test-last)."
+        )
     return task_source(survey), reasons
 
 
-def _from_pictures(folder: Path) -> tuple[str, list[str]]:
-    from edgetrain.datasets.class_folders import pictures_in
+def _from_pictures(folder: Path, clients: int | None) -> tuple[str, list[str]]:
+    from edgetrain.datasets.class_layout import layout_of
     from edgetrain.datasets.proposals import picture_task_source
-    from edgetrain.datasets.tables.headers import listed
+    from edgetrain.text.classes import listed
 
-    clients = pictures_in(folder)
-    labels = sorted({label for pictures in clients.values() for label, _ in pictures})
-    reasons = [f"The folders are clients ({listed([*clients])}), and their subfolders are classes ({listed(labels)})."]
-    return picture_task_source(labels), reasons
+    layout = layout_of(folder, clients)
+    labels, owners = (sorted({getattr(picture, part) for picture in layout.pictures}) for part in ("label", "client"))
+    reason = (
+        f"The folders are clients ({listed(owners)}), and their subfolders are classes"
+        if layout.has_owners
+        else "The folders are classes"
+    )
+    return picture_task_source(labels), [f"{reason} ({listed(labels)})."]

@@ -108,6 +108,9 @@ class RunDocument(Document):
     )
     model: ModelDocument
     rounds: tuple[RoundDocument, ...]
+    notes: tuple[str, ...] = Field(
+        default=(), description="In a simulation: each row, column and file of the data that was left out."
+    )
 
 
 class PrivacyPlan(Document):

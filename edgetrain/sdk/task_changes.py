@@ -19,10 +19,10 @@ from edgetrain.tasks.sources import digest_of, read_sources
 def update_program(
     federation: Federation, task: Task, name: str, progress: Callable[[str], None], *, for_job: bool = False
 ) -> None:
-    """Rebuild the task's program if its file has changed, so that a new run trains the current version.
+    """Rebuild the task's program if its model has changed, so that a new run trains the current version.
 
-    `name` is the task's name or file, as the user typed it. Programs of earlier versions have no hash of their file. They are rebuilt for
-    the comparison; without TensorFlow, they stay in use and the user gets a warning. `for_job`: a central training follows, which needs
+    `name` is the task's name or file, as the user typed it. Without TensorFlow, the program stays in use unless the file has changed,
+    and the user gets a warning. `for_job`: a central training follows, which needs
     the task's sources. Earlier versions did not upload them.
 
     Raises:
@@ -36,16 +36,19 @@ def update_program(
     task = task_of_data(index, task)
     current = _program_of(federation, index)
     check_belong(_with_encoding(index, current), task, name, name)
-    program, sha256 = (None if current is None else current[0]), task_sha256(task)
-    is_current = program is not None and sha256 is not None and program.task_sha256 == sha256
-    if program is not None and is_current and (not for_job or find_job_archive(federation.models, program)):
-        return
+    program = None if current is None else current[0]
     try:
-        built = load_or_build(task, model_in_use(federation, task), progress=progress)
+        built = load_or_build(task, model_in_use(federation, task), progress=progress).for_data(index)
     except ExtraMissing as error:
-        if program is None or program.task_sha256 is not None:
+        if (
+            program is None
+            or program.task_sha256 not in (None, task_sha256(task))
+            or (for_job and not find_job_archive(federation.models, program))
+        ):
             raise
-        progress(f"The run uses the existing program. It is unknown whether {name} has changed since: {error}.")
+        progress(
+            f"The run uses the existing program. It is unknown whether {name} builds the same model as then: {error}."
+        )
         return
     fresh, _ = store_build(federation.models, task, built)
     use_program(federation.models, fresh, in_use=program)
@@ -59,25 +62,30 @@ def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
     return program is not None and program.task_sha256 not in (None, digest_of(read_sources(file)))
 
 
-def upload_build(federation: Federation, task: Task, built: BuiltProgram, name: str) -> None:
-    """Make a build the task's current program, which new runs use.
+def upload_build(federation: Federation, task: Task, built: BuiltProgram, name: str) -> BuiltProgram:
+    """Make a build the task's current program, which new runs use. Return it with the names of the data's columns.
 
     Raises:
         TaskChanged: the build does not match the task's current data; nothing is uploaded.
     """
     index = find_index(federation.data, task.name)
+    built = built.for_data(index)
     if index is not None:
         check_belong(index, built.spec, name, name)
     program, _ = store_build(federation.models, task, built)
     use_program(federation.models, program)
+    return built
 
 
 def task_of_data(index: DataIndex | None, task: Task) -> Task:
-    """Return the task as its imported data define it: their labels, if they have their own, and a detector's shapes."""
+    """Return the task as its imported data define it: their labels, if they have their own, a detector's shapes, and weights."""
     if index is None:
         return task
     task = task.with_labels(index.labels) if index.labels else task
-    return task if index.encoding is None else task.with_shapes(index.encoding.x, index.encoding.y)
+    if index.encoding is None:
+        return task
+    task = task.with_shapes(index.encoding.x, index.encoding.y)
+    return task.changed(weighted=True) if index.encoding.weighted else task
 
 
 def read_data(data: ObjectStore, task: Task, name: str) -> DataIndex:

@@ -118,7 +118,12 @@ class FileWriter:
     def write(self, piece: bytes | bytearray | memoryview) -> None:
         """See `ObjectWriter`."""
         self._digest.update(piece)
-        self._file.write(piece)
+        rest = memoryview(piece).cast("B")
+        try:
+            while rest:  # the system may write only a part, and reports the reason at the next attempt
+                rest = rest[self._file.write(rest) :]
+        except OSError as error:
+            raise OSError(error.errno, f"cannot be written: {error.strerror}", str(self._path)) from error
 
     def restart(self) -> None:
         """See `ObjectWriter`."""

@@ -2,18 +2,26 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
+from copy import copy
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Self
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings, Kind, MetricName, RunDefaults, TensorSpec, TrainingDefaults
 from edgetrain.errors import UsageError
+from edgetrain.tables import Columns
 from edgetrain.tasks import kinds
 
 if TYPE_CHECKING:
     import keras
+
+#: Origins of settings.
+OF_THE_TASK: Final = "the task"
+OF_THE_MODEL: Final = "the model"
+COMPILE: Final = "compile"
+DEFAULT: Final = "default"
 
 
 @dataclass(frozen=True)
@@ -21,12 +29,20 @@ class Examples:
     """A task's data before it is divided among clients.
 
     `x`: float32 [examples, ...]; `y`: int32 [examples], or [examples, labels] for several labels or numbers; and the same for the test set.
+    `sample_weight` has the weights of the training examples, for a task that is `weighted`.
     """
 
     x: npt.NDArray[np.float32]
     y: npt.NDArray[Any]
     test_x: npt.NDArray[np.float32]
     test_y: npt.NDArray[Any]
+    sample_weight: npt.NDArray[Any] | None = None
+
+
+def columns_of(task: object) -> Columns | None:
+    """Return a task's attribute `columns`, if that is the encoding of a table."""
+    columns = getattr(task, "columns", None)
+    return columns if isinstance(columns, Columns) else None
 
 
 class Task(ABC):
@@ -53,6 +69,12 @@ class Task(ABC):
     metrics: ClassVar[tuple[MetricName, ...]] = kinds.following(kinds.metrics_of)
     #: The labels of one example in the program's format: a class's number, or a number for each label, as float32.
     y: ClassVar[tuple[TensorSpec, ...]] = kinds.following(kinds.labels_of)
+    #: For classes: their weights in the loss, by name or number as in Keras's `fit`, or `balanced`.
+    class_weight: ClassVar[Any] = None
+    #: Whether training examples may have a `sample_weight`. An import of such examples sets it.
+    weighted: ClassVar[bool] = False
+    #: Where settings come from that the task does not state itself, by their names.
+    origins: ClassVar[Mapping[str, str]] = {}
     #: A client's default training settings.
     client: ClassVar[ClientSettings]
     #: What a host must do to raw input before it calls the program.
@@ -66,6 +88,13 @@ class Task(ABC):
     training_defaults: ClassVar[TrainingDefaults | None] = None
     #: For a detector: the fraction of its training pictures that an import sets aside for validation, unless the data have their own.
     validation_share: ClassVar[float] = 0.0
+
+    def changed(self, **attributes: Any) -> Self:
+        """Return the same task with other attributes."""
+        kind, other = type(self), copy(self)
+        names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
+        other.__class__ = type(kind.__name__, (kind,), names | attributes)
+        return other
 
     def takes_labels(self) -> bool:
         """Return whether the data define the classes: then a task with other classes is derived from this one."""

@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Any, Final
 
 import numpy as np
@@ -12,10 +13,10 @@ from pydantic import ValidationError
 from edgetrain.contracts import ClientSettings, Contract, TensorSpec
 from edgetrain.errors import EdgetrainError, TaskInvalid
 from edgetrain.federated.input_sentences import sentence_of, short
-from edgetrain.runtime import examples
+from edgetrain.runtime import examples, weighting
 from edgetrain.runtime.examples import FloatArray
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.model_file import of_class
+from edgetrain.tasks.model_file import ShortTask, of_class
 from edgetrain.text.source_lines import line_of
 
 #: Classes that a task uses in its attributes, by their names in Pydantic's errors.
@@ -50,6 +51,20 @@ def build_model(task: Task, name: str) -> Any:
         LayerNotSupported: its inputs or outputs cannot be trained.
         TaskInvalid: its builder fails, returns something else, or the model does not fit the task's examples.
     """
+    return built_model(task, name).ready
+
+
+@dataclass(frozen=True)
+class BuiltModel:
+    """A model as its builder has `given` it, the same layers `ready` for training, and the task with what the model was compiled with."""
+
+    task: Task
+    given: Any
+    ready: Any
+
+
+def built_model(task: Task, name: str) -> BuiltModel:
+    """Build a model as `build_model` does."""
     build = models_of(task)[name]
     with _naming_the_line(task, f"model {name!r}"):
         model = build()
@@ -61,15 +76,18 @@ def build_model(task: Task, name: str) -> Any:
             f"{_file_of(task)}: model {name!r} expects examples of the shape {list(shapes[0])}: expected {list(task.x.shape)}, "
             f"as x{of_class(type(task))}"
         )
+    from edgetrain.tasks.compiled.settings import with_compiled
     from edgetrain.tasks.compiler.losses import loss_for, metrics_for
     from edgetrain.tasks.models import ending_of, over_input, with_logits
 
     with _naming_the_line(task, f"model {name!r}"):
         whole = over_input(model, task.x, task.kind)
         ending = ending_of(whole, task.kind)
+        if model.compiled and not isinstance(task, ShortTask):
+            task = with_compiled(task, model, ending)
         ready = with_logits(whole, task.kind)
     ready.loss, ready.own_metrics = loss_for(task, ready, ending), metrics_for(task, ending)
-    return ready
+    return BuiltModel(task, model, ready)
 
 
 def load_examples(task: Task) -> Examples:
@@ -90,6 +108,20 @@ def load_examples(task: Task) -> Examples:
     return Examples(
         *checked_examples(task, f"task {task.name}", x, y),
         *checked_examples(task, f"task {task.name}, test set", test_x, test_y),
+        None
+        if loaded.sample_weight is None
+        else checked_weights(task, f"task {task.name}", loaded.sample_weight, len(y)),
+    )
+
+
+def checked_weights(task: Task, where: str, weights: Any, count: int) -> FloatArray:
+    """Return the weights of `count` examples in the task's format.
+
+    Raises:
+        DataFileInvalid: they have another shape, or one is negative or not a number.
+    """
+    return weighting.checked_weights(
+        where, np.asarray(weights), count, task.y[0].shape if task.kind == "classification" else ()
     )
 
 

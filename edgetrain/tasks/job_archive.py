@@ -9,6 +9,7 @@ from edgetrain import keys
 from edgetrain.support.archives import pack, unpack
 from edgetrain.tasks import objects
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.own import IN_MEMORY, file_of_task
 from edgetrain.tasks.silence import quiet
@@ -55,7 +56,9 @@ def _saved_model(task: Task) -> dict[str, bytes]:
         except (NotImplementedError, TypeError, ValueError):
             # Keras raises these for custom layers and functions. `prepare_job` then asks the user for a task file.
             return {}
-        source = f"import keras\n\nname = {task.name!r}\nlabels = {task.labels!r}\nmodel = keras.models.load_model({MODEL!r})\n"
+        settings = {"name": task.name, "labels": task.labels, "kind": task.kind, "class_weight": class_weight_of(task)}
+        lines = [f"{name} = {value!r}" for name, value in settings.items()]
+        source = "\n".join(["import keras\n", *lines, f"model = keras.models.load_model({MODEL!r})\n"])
         return {f"{SOURCES}/{MODEL}": path.read_bytes(), f"{SOURCES}/task.py": source.encode(), ENTRY: b"task.py"}
 
 

@@ -1,61 +1,74 @@
-"""Export a published version for Keras or ONNX runtimes. Importing this module imports TensorFlow."""
+"""Export a published version for Keras, and compare exports with its `model.tflite`.
 
-from collections.abc import Mapping
-from importlib.util import find_spec
+Importing this module imports TensorFlow.
+"""
+
+import tempfile
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+import keras
 import numpy as np
 import numpy.typing as npt
-from keras import InputSpec
 
+from edgetrain import keys
 from edgetrain.contracts import TaskSpec
-from edgetrain.errors import ExtraMissing, UsageError
-from edgetrain.support.installation import extra_command
+from edgetrain.detection.centres import BOXES, read_answer
+from edgetrain.errors import ProgramInvalid, UsageError
+from edgetrain.runtime.frozen import answers_of
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.building import INITIAL_SEED
+from edgetrain.tasks.compiler.checking import FLOOR, TOLERANCE
+from edgetrain.tasks.compiler.examples import random_examples
 from edgetrain.tasks.compiler.exporting import seeded
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
+from edgetrain.tasks.copies import own_classes
 from edgetrain.tasks.models import over_input
 from edgetrain.tasks.silence import quiet
 from edgetrain.tasks.tuning import unfreeze
 
 Weights = Mapping[str, npt.NDArray[np.float32]]
-#: Packages with which Keras converts to ONNX.
-CONVERTERS: Final = ("onnx", "tf2onnx")
-#: Name of the input in an ONNX file.
-INPUT: Final = "input"
+#: A comparison takes this many examples from 0 to 1, and as many from 0 to LARGE.
+EXAMPLES: Final = 2
+LARGE: Final = 100
+SEED: Final = 29
 
 
-def save_keras(task: Task, spec: TaskSpec, weights: Weights, path: Path) -> None:
-    """Write a version's model with its weights to `path`, a `.keras` file.
+def save_keras(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None, path: Path) -> None:
+    """Write a version's model with its weights to `path`, a `.keras` file. `frozen` is the version's `model.tflite`, if it has one.
 
     Raises:
         UsageError: see `keras_model`.
+        ProgramInvalid: the file would give other results.
     """
-    with quiet():
-        keras_model(task, spec, weights).save(path)
+    with quiet(), written(path) as fresh:
+        model = keras_model(task, spec, weights, frozen)
+        model.save(fresh)
+        check_keras_file(fresh, model, spec, frozen)
 
 
-def save_onnx(task: Task, spec: TaskSpec, weights: Weights, path: Path) -> None:
-    """Write a version's model with its weights to `path`, an `.onnx` file, for any batch size.
+def check_keras_file(path: Path, model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
+    """Check that a model's file, loaded again, gives the results of `frozen`, or else those of the model.
 
     Raises:
-        ExtraMissing: the packages for the conversion are not installed.
-        UsageError: see `keras_model`.
+        ProgramInvalid: it does not.
     """
-    missing = next((name for name in CONVERTERS if find_spec(name) is None), None)
-    if missing is not None:
-        raise ExtraMissing(f"exporting to ONNX needs {missing}, which is not installed: {extra_command('tasks')}")
-    example = InputSpec(shape=(None, *spec.x.shape), dtype=spec.x.dtype, name=INPUT)
-    with quiet():
-        model = keras_model(task, spec, weights)
-        model(np.zeros((1, *spec.x.shape), spec.x.dtype))  # Keras exports only models that were called before
-        model.export(path, format="onnx", verbose=False, input_signature=[example])
+    try:
+        loaded = keras.models.load_model(path, custom_objects=own_classes(model), compile=False, safe_mode=False)
+    except (
+        NameError,
+        NotImplementedError,
+        TypeError,
+        ValueError,
+    ):  # functions of the user's own, which whoever loads it has to provide
+        loaded = model
+    compare_outputs(path.name, lambda x: loaded(x, training=False), model, spec, frozen)
 
 
-def keras_model(task: Task, spec: TaskSpec, weights: Weights) -> Any:
-    """Return the Keras model of a version, with its weights.
+def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None = None) -> Any:
+    """Return the Keras model of a version, with its weights. It is compared with `frozen`, the version's `model.tflite`.
 
     Raises:
         UsageError: the task no longer has this model, or now builds it differently.
@@ -68,8 +81,37 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights) -> Any:
     model: Any = seeded(lambda: over_input(builders[spec.model](), spec.x), INITIAL_SEED)
     if weight_specs(model) != spec.weights:  # as after a training that tuned the backbone
         unfreeze(model)
+    changed = f"model {spec.model} of task {task.name} has changed since the version was trained"
     if weight_specs(model) != spec.weights:
-        raise UsageError(f"model {spec.model} of task {task.name} has changed since the version was trained")
+        raise UsageError(changed)
     for name, variable in program_variables(model).items():
         variable.assign(weights[name])
+    try:
+        compare_outputs("it", lambda x: model(x, training=False), model, spec, frozen)
+    except ProgramInvalid as error:
+        raise UsageError(f"{changed} ({error}): expected the task as it was then") from error
     return model
+
+
+def compare_outputs(what: str, run: Callable[[Any], Any], model: Any, spec: TaskSpec, frozen: bytes | None) -> None:
+    """Compare the results of `run` with those of `frozen`, or else of `model`, on small and on large random examples."""
+    x = random_examples(np.random.default_rng(SEED), model, spec, 2 * EXAMPLES)
+    large = x[EXAMPLES:]
+    large[large != np.rint(large)] *= LARGE  # ids and padding stay
+    answers = np.asarray(run(x))
+    if frozen is not None and spec.kind == "detection":
+        answers = np.stack([read_answer(answer)[BOXES] for answer in answers])
+    wanted = np.asarray(model(x, training=False)) if frozen is None else answers_of(frozen, x, BOXES)
+    for rows in (slice(EXAMPLES), slice(EXAMPLES, None)):
+        apart, size = np.linalg.norm(answers[rows] - wanted[rows]), np.linalg.norm(wanted[rows])
+        if np.isfinite(size) and not apart <= TOLERANCE * size + FLOOR:
+            source = "the Keras model" if frozen is None else keys.MODEL_FILE
+            raise ProgramInvalid(f"{what} differs from {source} by {apart:.3g}, at a magnitude of {size:.3g}")
+
+
+@contextmanager
+def written(path: Path) -> Iterator[Path]:
+    """Yield a place for the file, from which it moves to `path` unless the block raises."""
+    with tempfile.TemporaryDirectory(prefix=".export-", dir=path.parent) as folder:
+        yield Path(folder, path.name)
+        Path(folder, path.name).replace(path)

@@ -13,6 +13,8 @@ Found = TypeVar("Found")
 CLASSES: Final = "softmax_cross_entropy"
 #: A loss that a task defines as a function, or as a configured Keras object.
 OWN: Final = "own"
+#: Losses of logits that are not probabilities.
+OF_LOGITS: Final = ("hinge", "squared_hinge", "categorical_hinge")
 OF_DETECTORS: Final = ("centres", "regions")
 #: Keras's name of a loss -> the kind of tasks that it is for. The binary losses are also for two classes with a single logit.
 LOSSES: Final[dict[str, Kind]] = {
@@ -66,6 +68,11 @@ def following(compute: Callable[[type], Found]) -> Found:
     return cast(Found, _Following(compute))
 
 
+def is_stated(task: type, name: str) -> bool:
+    """Return whether a task's class sets an attribute that would otherwise follow from the others."""
+    return not isinstance(inspect.getattr_static(task, name), _Following)
+
+
 def loss_named(loss: Any) -> str | None:
     """Return a loss's name in `task.json`: `own` for a function or an object, None for an unknown name."""
     if not isinstance(loss, str):
@@ -88,8 +95,10 @@ def complaint_about(task: Any) -> str | None:
     if loss is None:
         of_keras = ", ".join(sorted(LOSSES.keys() - {CLASSES, *OF_DETECTORS}))
         return f"loss is {task.loss!r}: expected a function, or a loss of Keras: {of_keras}"
-    if loss == OWN and isinstance(inspect.getattr_static(task, "kind"), _Following):
+    if loss == OWN and not is_stated(task, "kind") and _name_of_object(task.loss) is None:
         return 'loss is a function: expected kind as well, such as kind = "regression", to define the labels'
+    if task.client.unusable is not None:
+        return f"client: {task.client.unusable}"
     if task.kind == "detection":
         return None
     if task.kind == "classification" and len(task.labels) == 1:
@@ -113,7 +122,7 @@ def kind_of(task: type) -> Kind:
     loss = inspect.getattr_static(task, "loss")
     if isinstance(loss, _Following):
         return "classification"
-    kind = LOSSES.get(loss_named(loss) or "", "classification")
+    kind = LOSSES.get(_name_of_object(loss) or loss_named(loss) or "", "classification")
     two = len(getattr(task, "labels", ())) == 2
     return "classification" if kind == "multilabel" and two else kind
 
@@ -133,6 +142,11 @@ def labels_of(task: Any) -> tuple[TensorSpec, ...]:
     """Return the shape of an example's labels: a class's number, or a number for each label."""
     several = task.kind in ("multilabel", "regression")
     return (TensorSpec(name="y", shape=(len(task.labels),) if several else ()),)
+
+
+def _name_of_object(loss: Any) -> str | None:
+    """Return the name of one of Keras's loss objects, or None for anything else."""
+    return loss_named(type(loss).__name__) if type(loss).__module__.startswith("keras.") else None
 
 
 def _plain(name: str) -> str:

@@ -3,7 +3,8 @@
 Importing this module imports TensorFlow.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from itertools import pairwise
 from typing import Any, Final
 
@@ -25,26 +26,29 @@ JOINED: Final = ("multilabel", "regression")
 PLAIN: Final = {"Identity", "Reshape", "Squeeze", "ExpandDims"}
 #: Operators that concatenate tensors; their last input is the axis.
 JOINING: Final = {"ConcatV2"}
+#: Attribute of a layer with the activation that `with_logits` removed.
+REMOVED: Final = "removed_activation"
 
 
 def over_input(model: Any, x: TensorSpec, kind: Kind = "regression") -> Any:
     """Return a model with a single input, which has an example's shape.
 
-    A model without an input gets one. If a model has several, each gets its part of an example's last axis, in order. The numbers of
-    several outputs become one row, in order.
+    A model without an input gets one. If a model has several, each gets its part of an example's last axis, in their declared order. The
+    numbers of several outputs become one row, in order.
 
     Raises:
         LayerNotSupported: it has a layer that no program can train, its inputs are not parts of an example, or it has several outputs and
             learns classes.
     """
     check_layers(model)
+    restore_endings(model)
     if not getattr(model, "inputs", None) and hasattr(model, "add"):
         model.build((None, *x.shape))
     inputs: Sequence[Any] = getattr(model, "inputs", None) or ()
-    if len(inputs) != 1 or None in inputs[0].shape[1:]:
+    if len(inputs) != 1 or None in inputs[0].shape[1:] or isinstance(getattr(model, "_inputs_struct", None), dict):
         example = Input(x.shape, dtype=x.dtype)
-        parts = example if len(inputs) < SEVERAL else _parts(model, example)
-        model = Model(example, model(parts), name=model.name)
+        outputs = tree.flatten(model(parts_of(model, example)))
+        model = Model(example, outputs if len(outputs) > 1 else outputs[0], name=model.name)
     if len(model.outputs) >= SEVERAL:
         if kind not in JOINED:
             raise LayerNotSupported(
@@ -73,12 +77,39 @@ def with_logits(model: Any, kind: Kind) -> Any:
         if activation in (activations.softmax, activations.sigmoid):
             layer.activation = activations.linear
             left = _ends_in_shares(model)
-            if not left:
-                return model
             if len(left) == len(ends):
                 layer.activation = activation
+            else:
+                vars(layer)[REMOVED] = activation
+            if not left:
+                return model
             ends = left
     raise unusable(last, f"the model's output ends in a {ends[0].lower()}: expected logits")
+
+
+def restore_endings(model: Any) -> list[Any]:
+    """Give layers the activations back that `with_logits` removed, and return these layers."""
+    changed = [layer for layer in layers_within(model) if REMOVED in vars(layer)]
+    for layer in changed:
+        layer.activation = vars(layer).pop(REMOVED)
+    return changed
+
+
+@contextmanager
+def with_endings(model: Any) -> Iterator[None]:
+    """Undo `with_logits` for a while."""
+    changed = restore_endings(model)
+    try:
+        yield
+    finally:
+        for layer in changed:
+            vars(layer)[REMOVED], layer.activation = layer.activation, activations.linear
+
+
+def last_activation(model: Any) -> str | None:
+    """Return `softmax` or `sigmoid` if all outputs of a functional model end in it."""
+    last = set(last_operators(model))
+    return last.pop().lower() if len(last) == 1 and last <= set(SHARES) else None
 
 
 def with_ending(model: Any, ending: str | None) -> Any:
@@ -96,7 +127,7 @@ def ending_of(model: Any, kind: Kind) -> str | None:
     Raises:
         LayerNotSupported: only some of several joined outputs end in one.
     """
-    last = _last_operators(model)
+    last = last_operators(model)
     if kind not in LEARNED_BY_LOGITS or not set(last) & set(SHARES):
         return None
     if len(set(last)) > 1:
@@ -107,14 +138,23 @@ def ending_of(model: Any, kind: Kind) -> str | None:
 
 
 def _ends_in_shares(model: Any) -> list[str]:
-    return [last for last in _last_operators(model) if last in SHARES]
+    return [last for last in last_operators(model) if last in SHARES]
 
 
-def _last_operators(model: Any) -> list[str]:
-    """Return TensorFlow's names of the last operators that change numbers: one, or one for each joined output."""
-    (example,) = model.inputs
-    x = TensorSpec(name="x", shape=(1, *example.shape[1:]), dtype=example.dtype)
-    kinds, ends = [], [Traced.of(lambda inputs: [model(inputs, training=False)], [x]).outputs[0].op]
+def last_operators(model: Any) -> list[str]:
+    """Return TensorFlow's names of the last operators that change numbers: one, or one for each output."""
+    inputs = [
+        TensorSpec(name=f"x{at}", shape=(1, *(extent or 1 for extent in tensor.shape[1:])))
+        for at, tensor in enumerate(model.inputs)
+    ]
+
+    def outputs(*tensors: Any) -> list[Any]:
+        given = (
+            tensors[0] if len(tensors) == 1 and not _is_nested(model) else tree.pack_sequence_as(model.input, tensors)
+        )
+        return list(tree.flatten(model(given, training=False)))
+
+    kinds, ends = [], [output.op for output in reversed(Traced.of(outputs, inputs).outputs)]
     while ends:
         last = ends.pop()
         if last.type in JOINING:
@@ -126,9 +166,26 @@ def _last_operators(model: Any) -> list[str]:
     return kinds
 
 
-def _parts(model: Any, example: Any) -> Any:
-    """Return the parts of an example's last axis for the model's inputs."""
-    shapes = [tuple(tensor.shape[1:]) for tensor in model.inputs]
+def inputs_of(model: Any) -> dict[str, Any]:
+    """Return the inputs of a functional model by name, in their declared order. (Keras sorts those of a dict.)"""
+    declared = getattr(model, "_inputs_struct", None)
+    if isinstance(declared, dict) and len(declared) == len(model.inputs):
+        return dict(declared)
+    return {tensor.name: tensor for tensor in model.inputs}
+
+
+def parts_of(model: Any, example: Any) -> Any:
+    """Return a batch of examples as a model takes it: its inputs get parts of an example's last axis.
+
+    Raises:
+        LayerNotSupported: they are not such parts.
+    """
+    if not _is_nested(model):
+        return example
+    inputs = list(inputs_of(model).values())
+    shapes = [tuple(tensor.shape[1:]) for tensor in inputs]
+    if len(inputs) == 1:
+        return tree.pack_sequence_as(model.input, [example])
     ends = [sum(shape[-1] for shape in shapes[:number]) for number in range(len(shapes) + 1)]
     if any((*shape[:-1], ends[-1]) != tuple(example.shape[1:]) for shape in shapes):
         listed = ", ".join(str(list(shape)) for shape in shapes)
@@ -136,4 +193,10 @@ def _parts(model: Any, example: Any) -> Any:
             f"model {model.name!r} has {len(shapes)} inputs, {listed}: expected parts of an example's last axis, "
             f"which has the shape {list(example.shape[1:])}"
         )
-    return tree.pack_sequence_as(model.input, [example[..., begin:end] for begin, end in pairwise(ends)])
+    parts = {id(tensor): example[..., begin:end] for tensor, (begin, end) in zip(inputs, pairwise(ends), strict=True)}
+    return tree.map_structure(lambda tensor: parts[id(tensor)], model.input)
+
+
+def _is_nested(model: Any) -> bool:
+    """Return whether a model takes a list or a dict of inputs."""
+    return tree.is_nested(getattr(model, "_inputs_struct", None)) is True

@@ -4,19 +4,20 @@ import hashlib
 import inspect
 import re
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Final
 
-from edgetrain.contracts import ClientSettings, TensorSpec
+from edgetrain.contracts import TABLE_COLUMNS, ClientSettings, TensorSpec
 from edgetrain.errors import EdgetrainError, TaskInvalid, TaskNotFound
 from edgetrain.keys import ID_PATTERN
-from edgetrain.tasks.base import Task
+from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import reason_of
+from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.kinds import complaint_about
-from edgetrain.tasks.model_file import of_class, prepare_keras, short_task, subject_of
+from edgetrain.tasks.model_file import MODEL, of_class, prepare_keras, short_task, subject_of
 from edgetrain.tasks.sources import digest_of, make_importable, read_sources
 from edgetrain.text.source_lines import line_of
 
@@ -64,7 +65,22 @@ def task_of_file(path: Path) -> Task:
         TaskInvalid: it cannot be executed, or does not define exactly one complete task.
         ExtraMissing: a file with only a model needs Keras.
     """
+    return _task_in(_run(path), path)
+
+
+def name_in_file(path: Path) -> str:
+    """Return the name of the task that a file defines, without building its model if possible. See `task_of_file` for the errors."""
     module = _run(path)
+    name = vars(module).get("name", path.stem)
+    has_class = any(isinstance(member, type) and issubclass(member, Task) for member in vars(module).values())
+    return (
+        str(name)
+        if callable(vars(module).get(MODEL)) and _is_name(name) and not has_class
+        else _task_in(module, path).name
+    )
+
+
+def _task_in(module: ModuleType, path: Path) -> Task:
     classes = [
         member
         for member in vars(module).values()
@@ -81,7 +97,7 @@ def task_of_file(path: Path) -> Task:
     if whole:
         return _checked(whole[0][1], str(path))
     try:
-        short = short_task(module, path, getattr(module, SOURCE_SHA256))
+        short = short_task(module, path)
     except EdgetrainError as error:
         raise type(error)(f"{path}: {error}") from error
     except Exception as error:
@@ -96,17 +112,17 @@ def task_of_file(path: Path) -> Task:
     return _checked(short, str(path))
 
 
-def task_of_model(model: Any, name: str, labels: Sequence[str] | None = None) -> Task:
-    """Return the task of a Keras model in memory, or of a function that builds one, as if a file had only this `model`.
+def task_of_model(model: Any, name: str, example: tuple[int, ...] | None = None, **settings: Any) -> Task:
+    """Return the task of a Keras model in memory, or of a function that builds one, as if a file had this `model` and these `settings`.
 
-    It has no source, so its program is never taken from the cache.
+    `example` is the shape of the input, for a model that has none.
 
     Raises:
         TaskInvalid: the model has unknown shapes, or the name or the labels are invalid.
     """
     module = sys.modules[IN_MEMORY] = ModuleType(IN_MEMORY)
-    vars(module).update({"model": model, "name": name} | ({} if labels is None else {"labels": tuple(labels)}))
-    kind = short_task(module, Path(name), None)
+    vars(module).update({key: value for key, value in settings.items() if value is not None}, model=model, name=name)
+    kind = short_task(module, Path(name), example)
     if kind is None:
         raise TaskInvalid(
             f"the model is {type(model).__name__}: expected a Keras model, or a function that returns one"
@@ -178,12 +194,23 @@ def _checked(kind: type[Task], where: str) -> Task:
     twice = next((label for label in kind.labels if kind.labels.count(label) > 1), None)
     if twice is not None:
         raise TaskInvalid(f"{where}: {subject_of(kind)} has the label {twice!r} twice: expected different ones")
+    if (columns := columns_of(kind)) is not None:
+        if columns.width != kind.x.size:
+            raise TaskInvalid(
+                f"{where}: the columns give {columns.width} numbers, and an example has {kind.x.size}: expected Input((columns.width,))"
+            )
+        kind.preprocessing = {**kind.preprocessing, TABLE_COLUMNS: columns.to_json()}
     complaint = complaint_about(kind)
     if complaint is not None:
         raise TaskInvalid(": ".join(filter(None, (where, of_class(kind).removeprefix(" of "), complaint))))
     try:
-        return kind()
+        task = kind()
     except Exception as error:
         raise TaskInvalid(
             f"{where}: class {kind.__name__} cannot be created without arguments: {reason_of(error)}"
         ) from error
+    try:
+        class_weight_of(task)
+    except TaskInvalid as error:
+        raise TaskInvalid(f"{where}: {error}") from error
+    return task

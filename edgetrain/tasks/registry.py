@@ -83,7 +83,10 @@ def name_of(task: str) -> str:
     Raises:
         TaskNotFound, TaskInvalid: see `get_task`, for files.
     """
-    return get_task(task).name if own.is_file(task) else task
+    if not own.is_file(task):
+        return task
+    name = own.name_in_file(from_home(task))
+    return get_task(task).name if name in task_names() else name  # `get_task` refuses a name that is taken
 
 
 def changeable_task(task: str) -> Task | None:

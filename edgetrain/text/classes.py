@@ -24,6 +24,11 @@ def plain(text: str) -> str:
     return " ".join(unicodedata.normalize("NFKC", text.translate(UNSEEN)).casefold().split())
 
 
+def listed(names: Sequence[str]) -> str:
+    """List names for an error message; of many only the first ones."""
+    return ", ".join(names[:SHOWN]) + (", ..." if len(names) > SHOWN else "")
+
+
 class Classes:
     """The classes of a task, numbered from 0. Without names, every whole number from 0 is a class.
 
@@ -79,8 +84,7 @@ class Classes:
         """List the valid labels, for the end of an error message."""
         if not self._names:
             return "a class's number, from 0"
-        known = ", ".join(self._names[:SHOWN]) + (", ..." if len(self._names) > SHOWN else "")
-        return f"one of {known}" + ("" if self._only_names else f", or 0 to {len(self._names) - 1}")
+        return f"one of {listed(self._names)}" + ("" if self._only_names else f", or 0 to {len(self._names) - 1}")
 
     def refusal(self, label: object) -> str:
         """Return the end of an error message: the label, the classes, and a hint if labels seem to count from 1."""

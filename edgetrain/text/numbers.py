@@ -2,13 +2,9 @@
 
 import math
 import re
-from collections.abc import Sequence
 from datetime import date
 from decimal import Decimal
 from typing import Final, Literal
-
-import numpy as np
-import numpy.typing as npt
 
 from edgetrain.text.values import BOOLEANS
 
@@ -36,7 +32,6 @@ def _forms(decimal: str, group: str) -> tuple[re.Pattern[str], re.Pattern[str]]:
 
 
 FORMS: Final[dict[Mark, tuple[re.Pattern[str], re.Pattern[str]]]] = {".": _forms(r"\.", ","), ",": _forms(",", r"\.")}
-WORD: Final = re.compile(r"\D*|[^\W\d][\w-]*|\d{1,4}([-/.])\d{1,2}\1\d{1,4}(\D.*)?|\d{1,2}:\d{2}\b.*")
 NEGATIVE: Final = re.compile(r"-\s*(.+)|\((.+)\)|(.+)-")
 
 
@@ -56,39 +51,6 @@ def number_in(cell: Cell, decimal: Mark) -> float | None:
         value = float(cell)
         return value if math.isfinite(value) else None
     return None
-
-
-def is_word(cell: Cell) -> bool:
-    """Return whether a cell cannot be a number: it is empty, a date or time, a name like `sensor-7`, or text without digits."""
-    if isinstance(cell, str):
-        return WORD.fullmatch(cell.strip()) is not None
-    return not isinstance(cell, int | float | Decimal)
-
-
-def numbers_in(cells: Sequence[Cell], decimal: Mark) -> tuple[npt.NDArray[np.float64], int | None]:
-    """Return a column's numbers, and the first cell without one; such cells become NaN."""
-    try:
-        values = np.fromiter(map(float, _as_python_writes(cells, decimal)), np.float64, len(cells))  # type: ignore[arg-type]
-    except (TypeError, ValueError):
-        read = (number_in(cell, decimal) for cell in cells)
-        values = np.array([np.nan if value is None else value for value in read], np.float64)
-    wrong = np.flatnonzero(~np.isfinite(values))
-    values[wrong] = np.nan
-    return values, int(wrong[0]) if len(wrong) else None
-
-
-def _as_python_writes(cells: Sequence[Cell], decimal: Mark) -> Sequence[Cell]:
-    """Replace decimal commas by points, if no other change is needed.
-
-    Raises:
-        ValueError: other changes are needed.
-    """
-    if decimal == ".":
-        return cells
-    texts = [cell for cell in cells if isinstance(cell, str)]
-    if len(texts) < len(cells) or "." in "".join(texts):
-        raise ValueError("a workbook's number, or a point between thousands")
-    return [text.replace(",", ".") for text in texts]
 
 
 def _unsigned(text: str, decimal: Mark) -> float | None:

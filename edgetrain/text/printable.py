@@ -10,6 +10,7 @@ UNFIT: Final = re.compile(
 #: Line ends of other systems. A terminal takes a lone carriage return for "overwrite this line".
 LINE_ENDS: Final = re.compile("\r\n?")
 REPLACEMENT: Final = "\ufffd"
+LONGEST_NOTE: Final = 2_000
 
 
 def printable(text: str) -> str:
@@ -20,3 +21,10 @@ def printable(text: str) -> str:
 def printable_json(document: str) -> str:
     """Escape the same characters in a JSON document, which does not change its values."""
     return UNFIT.sub(lambda match: f"\\u{ord(match.group()):04x}", document)
+
+
+def shortened(note: str) -> str:
+    """Cut a note about data that lists too much for a terminal."""
+    return (
+        note if len(note) <= LONGEST_NOTE else f"{note[:LONGEST_NOTE]} ... (--json, or `notes` in Python, has the rest)"
+    )

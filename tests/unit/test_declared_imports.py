@@ -22,6 +22,7 @@ EXTRAS = {
     "edgetrain.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},
     "edgetrain.lambda_entry": {"local"},
+    "edgetrain.tables.sheets": {"tasks"},
     "edgetrain.text": {"tasks"},
     "edgetrain.tasks": {"tasks"},
     "lambdas": {"local"},

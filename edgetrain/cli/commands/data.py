@@ -63,7 +63,7 @@ def _listed(counts: Mapping[str, int]) -> str:
 
 
 def _show(document: "ImportDocument", task: str, *, is_text: bool) -> None:
-    from edgetrain.datasets.tables.headers import listed
+    from edgetrain.text.classes import listed
 
     sizes = document.examples_per_client.values()
     console.result(

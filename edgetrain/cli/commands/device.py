@@ -118,7 +118,7 @@ def train(
         typer.Option(
             "--data",
             metavar="DIR",
-            help="Folder with your examples: .npz files with arrays x and y. They stay on this machine.",
+            help="Folder with your examples: .npz files with arrays x and y, or tables with the task's columns. They stay on this machine.",
             show_default=False,
         ),
     ],

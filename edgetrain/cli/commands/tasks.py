@@ -56,20 +56,20 @@ def show(
     ] = None,
     as_json: Json = False,
 ) -> None:
-    """Show a task: its examples, labels, models and training settings."""
+    """Show a task: its examples, labels and models, and each training setting with its origin."""
     from edgetrain.reporting import numbers
     from edgetrain.runtime.engines import engine_of
-    from edgetrain.tasks.compiler.building import built_before, chosen_model
+    from edgetrain.tasks.compiler.building import chosen_model, described
     from edgetrain.tasks.registry import get_task
 
     chosen = get_task(task)
     chosen = chosen.with_model(chosen_model(chosen, model))
-    built = built_before(chosen, model)
-    document = describe(chosen).model_copy(update={"engine": built and engine_of(built.spec)})
+    chosen, spec = described(chosen, model)
+    document = describe(chosen).model_copy(update={"engine": spec and engine_of(spec)})
     if as_json:
         console.emit(document)
         return
-    client, for_own = document.client, chosen.model_for(is_generated=False)
+    for_own = chosen.model_for(is_generated=False)
     by_data = (
         f" (the default is {for_own} for your own data; this table shows {document.models[0]}, and --model another)"
     )
@@ -77,21 +77,16 @@ def show(
         ("task", document.name),
         ("title", document.title),
         ("example shape", " x ".join(map(str, document.example_shape))),
-        ("kind", document.kind),
         ("labels", ", ".join(document.labels)),
-        ("loss", document.loss),
-        ("metrics", ", ".join(document.metrics)),
         ("models", ", ".join(document.models) + (" (the first is the default)" if for_own is None else by_data)),
-        ("epochs", client.epochs),
-        ("batch size", client.batch_size),
-        ("learning rate", client.learning_rate),
         ("training engine", ENGINES[document.engine]),
     ]
     if document.sent is not None:
         rows.append(("update size", f"{document.sent:,} parameters ({numbers.size(4 * document.sent)})"))
     if document.frozen:
         rows.append(("not sent", f"{document.frozen:,} parameters of frozen layers"))
-    console.table(("", "value"), rows)
+    settings = [(one.name.replace("_", " "), one.value, one.origin) for one in document.settings]
+    console.table(("", "value", "from"), [*((*row, "") for row in rows), *settings])
 
 
 @group.command()
@@ -156,17 +151,17 @@ def build(
     if deployed is not None:
         chosen = task_of_data(find_index(deployed.data, chosen.name), chosen)
     built = build_program(chosen, model, progress=console.note)
-    keep_program(chosen, built, progress=console.note)
+    keep_program(built, progress=console.note)
+    not_uploaded = "no cloud is running (start one with `edgetrain up`, then build again)"
+    if deployed is not None:
+        try:
+            built = upload_build(deployed, chosen, built, task)
+        except TaskChanged as error:
+            deployed, not_uploaded = None, str(error)
     folder = out or project_dir() / "build" / "tasks" / built.task / built.model
     folder.mkdir(parents=True, exist_ok=True)
     for name, body in built.files.items():
         (folder / name).write_bytes(body)
-    not_uploaded = "no cloud is running (start one with `edgetrain up`, then build again)"
-    if deployed is not None:
-        try:
-            upload_build(deployed, chosen, built, task)
-        except TaskChanged as error:
-            deployed, not_uploaded = None, str(error)
     document = BuildDocument(
         task=built.task,
         model=built.model,
@@ -191,6 +186,7 @@ def build(
 def describe(task: "Task") -> "TaskDocument":
     """Describe a task without importing TensorFlow."""
     from edgetrain.sdk.documents import TaskDocument
+    from edgetrain.sdk.task_settings import settings_of
     from edgetrain.tasks.calls import models_of
     from edgetrain.tasks.kinds import loss_named
 
@@ -207,6 +203,7 @@ def describe(task: "Task") -> "TaskDocument":
         metrics=task.metrics,
         sent=shapes and shapes.sent,
         frozen=shapes and shapes.frozen,
+        settings=settings_of(task),
     )
 
 

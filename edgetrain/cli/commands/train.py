@@ -202,7 +202,13 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
             console.note("--clients and --alpha have no effect: central training uses all of the task's own data.")
         folder = out or project_dir() / "build" / "train" / name
         result = train_locally(task, folder, source=source, progress=console.note, **settings)
-    document = TrainDocument(task=name, metrics=result.metrics, seconds=result.seconds, folder=str(result.folder))
+    document = TrainDocument(
+        task=name,
+        metrics=result.metrics,
+        seconds=result.seconds,
+        folder=str(result.folder),
+        notes=() if source is None else tuple(source.notes),
+    )
     if as_json:
         console.emit(document)
         return

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Never, Unpack
+from typing import TYPE_CHECKING, Any, Literal, Never, Unpack
 
 from edgetrain.errors import DataNotFound, NotDeployed, UsageError
 from edgetrain.federated.run_options import RunOptions
@@ -12,6 +12,7 @@ from edgetrain.sdk.public.privacy import Privacy
 from edgetrain.sdk.public.runs import Run, Training
 from edgetrain.sdk.reporter import Reporter
 from edgetrain.sdk.session import Session, typed_task
+from edgetrain.text.printable import shortened
 
 if TYPE_CHECKING:
     import numpy.typing as npt
@@ -60,6 +61,8 @@ class Deployment:
         clients: int | None = None,
         alpha: float | None = None,
         labels: Sequence[str] | None = None,
+        kind: Literal["classification", "multilabel", "regression"] | None = None,
+        class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
         label_column: str | Sequence[str] | None = None,
         client_column: str | None = None,
         model: str | None = None,
@@ -83,6 +86,7 @@ class Deployment:
         if name is None and is_model(task):
             raise UsageError('a Keras model needs a name: expected import_data(keras_model, name="mine", data=parts)')
         tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
+        tables |= {"kind": kind, "class_weight": class_weight}
         tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
         given = Given(task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
         with random_state_kept(), task_and_data(given, reporter) as (chosen, source):
@@ -93,7 +97,7 @@ class Deployment:
                 )
         session.imported[chosen.name] = chosen
         for note in document.notes:
-            reporter.note(note)
+            reporter.note(shortened(note))
         return document
 
     def examples(self, task: str | Path, client: str | None = None) -> "tuple[npt.NDArray[Any], npt.NDArray[Any]]":

@@ -1,5 +1,6 @@
 """`Deployment.models`: published model versions."""
 
+import tempfile
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from functools import partial
@@ -14,6 +15,8 @@ if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
     from edgetrain.sdk.device_documents import RolloutDocument
     from edgetrain.sdk.model_documents import DownloadDocument, ModelVersion, PromoteDocument, VerifyDocument
+    from edgetrain.sdk.public.predictions import Predictions
+    from edgetrain.sdk.public.types import RowsLike
     from edgetrain.sdk.rollouts import Rollouts
     from edgetrain.sdk.session import Session
 
@@ -67,6 +70,15 @@ class Models:
         return DownloadDocument(
             task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=manifest.files
         )
+
+    def predict(self, task: str | Path, rows: "RowsLike", *, version: int | None = None) -> "Predictions":
+        """Apply a version to the raw rows of a table's file or a DataFrame, on this machine, as `edgetrain.predict` does."""
+        from edgetrain.sdk.models import download_model
+        from edgetrain.sdk.public.predictions import predict
+
+        with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
+            download_model(self._session.federation, self._find(task, version), Path(folder))
+            return predict(folder, rows)
 
     def verify(self, task: str | Path, version: int | None = None) -> "VerifyDocument":
         """Compare a version's stored files with its manifest. The result is `intact` if all are equal."""
@@ -139,8 +151,16 @@ class Models:
 
         known = self._session.task(typed_task(task))
         with quiet():
-            from edgetrain.tasks.keras_files import save_keras, save_onnx
+            from edgetrain.tasks.keras_files import save_keras
+            from edgetrain.tasks.onnx_files import save_onnx
 
         spec = TaskSpec.model_validate_json(path.with_name(keys.SPEC_FILE).read_bytes())
         save = save_keras if path.suffix == ".keras" else save_onnx
-        save(known, spec, decode(path.with_name(keys.WEIGHTS_FILE).read_bytes()), path)
+        frozen = path.with_name(keys.MODEL_FILE)
+        save(
+            known,
+            spec,
+            decode(path.with_name(keys.WEIGHTS_FILE).read_bytes()),
+            frozen.read_bytes() if frozen.is_file() else None,
+            path,
+        )

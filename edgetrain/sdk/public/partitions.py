@@ -4,8 +4,8 @@ from numbers import Integral, Real
 from typing import Any, Final, Literal
 
 from edgetrain.datasets.frames import array_of
+from edgetrain.datasets.owners import numbered
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data import client_id
 from edgetrain.sdk.own_data import ALPHA
 from edgetrain.tasks.partition import dirichlet, groups_of, iid, shards
 
@@ -62,7 +62,7 @@ def partition(
             parts = dirichlet(groups, clients, ALPHA if alpha is None else alpha, seed)
     except ValueError as error:
         raise UsageError(f"{error}, {EXAMPLE}") from error
-    return {client_id(number): (_rows(x, part), _rows(y, part)) for number, part in enumerate(parts)}
+    return {numbered(number): (_rows(x, part), _rows(y, part)) for number, part in enumerate(parts)}
 
 
 def _check(method: str, clients: object, alpha: object, shards_per_client: object, seed: object) -> None:

@@ -21,6 +21,9 @@ if TYPE_CHECKING:
     import keras
     from matplotlib.figure import Figure
 
+    from edgetrain.sdk.public.predictions import Predictions
+    from edgetrain.sdk.public.types import RowsLike
+
 
 class Result:
     """A finished run. `simulate` and `Run.wait` return it.
@@ -37,9 +40,10 @@ class Result:
         spec: TaskSpec,
         task: Callable[[], Task],
         report: Callable[[], str],
+        frozen: bytes | None = None,
     ) -> None:
         self.run, self.weights = run, weights
-        self._spec, self._task, self._report = spec, task, report
+        self._spec, self._task, self._report, self._frozen = spec, task, report, frozen
 
     def __repr__(self) -> str:
         metrics = ", ".join(f"{name} {value:.4g}" for name, value in self.run.rounds[-1].metrics.items())
@@ -75,7 +79,13 @@ class Result:
         with quiet(), random_state_kept():
             from edgetrain.tasks.keras_files import keras_model
 
-            return keras_model(task, self._spec, self.weights)
+            return keras_model(task, self._spec, self.weights, self._frozen)
+
+    def predict(self, rows: "RowsLike") -> "Predictions":
+        """Apply the final model to the raw rows of a table's file or a DataFrame, as `edgetrain.predict` does."""
+        from edgetrain.sdk.public.predictions import predictions_of
+
+        return predictions_of(self._spec, self._frozen, rows)
 
     def plot(self, path: str | Path | None = None) -> "Figure":
         """Draw the task's first metric and the losses by round. A notebook shows the returned figure.

@@ -74,6 +74,7 @@ class Run:
     def _result(self) -> "Result":
         from edgetrain.contracts import TaskSpec
         from edgetrain.federated.weights import decode
+        from edgetrain.sdk.models import frozen_model
         from edgetrain.sdk.public.results import Result
         from edgetrain.sdk.reporting import write_page
         from edgetrain.stores.base import read_record, read_verified
@@ -89,6 +90,7 @@ class Run:
             spec,
             lambda: self._session.task(self._task or run.model.task),
             lambda: write_page(federation, [run.run_id]),
+            frozen_model(federation.models, run.model.task, run.model.version or 0),
         )
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from os import PathLike
+from pathlib import Path
 from typing import Any, Protocol, TypeAlias
 
 from edgetrain.datasets.sources import ClientSource
@@ -22,7 +23,8 @@ class Frame(Protocol):
 
 #: A Keras model is callable, too.
 TaskLike: TypeAlias = str | PathLike[str] | Task | Callable[..., Any]
-TestLike: TypeAlias = tuple[Any, Any] | Frame
+TestLike: TypeAlias = tuple[Any, Any] | tuple[Any, Any, Any] | Frame
 DataLike: TypeAlias = (
     Mapping[Any, TestLike] | Sequence[TestLike] | TestLike | str | PathLike[str] | DataOptions | ClientSource | Split
 )
+RowsLike: TypeAlias = str | Path | Frame | DataOptions

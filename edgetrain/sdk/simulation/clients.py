@@ -1,14 +1,17 @@
 """Train clients in processes on this machine, one for each processor."""
 
 import os
+import re
 import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, cast
 
 from edgetrain.contracts import ClientBatch, Receipt, Refusal, SelectedCohort, TrainClientRequest
+from edgetrain.errors import WorkerKilled
 from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
@@ -45,7 +48,7 @@ def training(folder: Path, stores: RoundStores, processes: int | None = None) ->
     ledger, runs = cast("MemoryLedger", stores.ledger), cast("FolderStore", stores.runs)
     from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
 
-    with ProcessPoolExecutor(processes or os.cpu_count() or 1) as pool:
+    with ProcessPoolExecutor(processes or os.cpu_count() or 1) as pool, _naming_deaths():
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
             for receipts, refusals in pool.map(partial(_train, folder, cohort.run_id, cohort.round), batches):
@@ -56,6 +59,19 @@ def training(folder: Path, stores: RoundStores, processes: int | None = None) ->
                     ledger.put_refusal(refusal)
 
         yield train
+
+
+@contextmanager
+def _naming_deaths() -> Iterator[None]:
+    """Raise `WorkerKilled` if a process has ended while it was needed."""
+    try:
+        yield
+    except BrokenProcessPool as error:
+        how = re.search(r"SIG[A-Z]+", str(error))
+        raise WorkerKilled(
+            f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. The system does that when memory runs out: "
+            "close other programs, or use a smaller model, or fewer processes (processes=1 in Python)"
+        ) from error
 
 
 def _train(folder: Path, run_id: str, number: int, batch: ClientBatch) -> tuple[list[Receipt], list[Refusal]]:

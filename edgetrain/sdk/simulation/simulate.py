@@ -2,11 +2,11 @@
 
 import secrets
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Never, Unpack, cast
+from typing import Any, Literal, Never, Unpack, cast
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound
@@ -21,6 +21,7 @@ from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.sdk.arguments import Given, refuse_unnamed, task_and_data
 from edgetrain.sdk.federation import Federation
 from edgetrain.sdk.importing import build_for, import_task
+from edgetrain.sdk.models import frozen_model
 from edgetrain.sdk.outputs import Outputs
 from edgetrain.sdk.public.results import Result
 from edgetrain.sdk.public.types import DataLike, TaskLike, TestLike
@@ -37,6 +38,7 @@ from edgetrain.support.p256 import new_key
 from edgetrain.support.random_state import random_state_kept
 from edgetrain.tasks.silence import quiet
 from edgetrain.text.paths import from_home
+from edgetrain.text.printable import shortened
 
 #: Placeholders for the names that a deployment has.
 OUTPUTS = Outputs("data", "runs", "models", "ledger", "simulation")
@@ -50,6 +52,8 @@ def simulate(
     clients: int | None = None,
     alpha: float | None = None,
     labels: Sequence[str] | None = None,
+    kind: Literal["classification", "multilabel", "regression"] | None = None,
+    class_weight: Mapping[Any, float] | Literal["balanced"] | None = None,
     label_column: str | Sequence[str] | None = None,
     client_column: str | None = None,
     model: str | None = None,
@@ -66,14 +70,17 @@ def simulate(
 
     Args:
         task: A Keras model or a function that builds one, a task's name or file, or a `Task`.
-        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided; a folder;
+        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided; a table's
+        file; a folder;
             or `DataOptions`. Default: the task's own data.
         test: The test set, `(x, y)` or a DataFrame. Default: a tenth of each client's examples.
         clients: The number of clients among which data without owners are divided. Default: 20.
         alpha: Dirichlet's alpha for that division. Default: 0.3.
         labels: The names of a Keras model's classes, in the order of its outputs. Default: the sorted names in the data, or numbers.
+        kind: What a Keras model learns, if its loss does not show that.
+        class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
         label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
-        client_column: A DataFrame's column with the client of each row.
+        client_column: A table's column with the client of each row.
         model: One of the task's models. Default: the first.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
@@ -105,6 +112,7 @@ def simulate(
     if processes is not None and (not isinstance(processes, int) or processes < 1):
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
     tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
+    tables |= {"kind": kind, "class_weight": class_weight}
     given = Given(task=task, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
     with ExitStack() as stack:
         building = stack.enter_context(ExitStack())
@@ -120,7 +128,7 @@ def simulate(
         federation = federation_of(stores)
         imported = import_task(federation, chosen, source, seed=seed, model=model, progress=lambda _: None, built=built)
         for note in imported.notes:
-            reporter.note(note)
+            reporter.note(shortened(note))
         run_input = complete_input(federation, wanted, lambda: chosen)
         building.close()
         with quiet():  # LiteRT prints a greeting
@@ -140,8 +148,16 @@ def simulate(
 
         published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, run_input, train, evaluated)
         weights = decode(stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE)))
+        frozen = frozen_model(stores.models, chosen.name, published.version)
         spec, page = read_spec(stores, chosen.name, imported.program_id), report(read_facts(stores, run_id))
-        result = Result(read_run(federation, run_id), weights, spec, lambda: chosen, lambda: page)
+        result = Result(
+            read_run(federation, run_id).model_copy(update={"notes": imported.notes}),
+            weights,
+            spec,
+            lambda: chosen,
+            lambda: page,
+            frozen,
+        )
     if kept is not None:
         (kept / "report.html").write_text(page, encoding="utf-8")
         result.save_history(kept / "history.csv")

@@ -1,6 +1,9 @@
 """Build a task's training program, or take it from the user's cache folder."""
 
 from collections.abc import Callable
+from contextlib import ExitStack
+from dataclasses import replace
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -12,13 +15,14 @@ from edgetrain.federated import weights
 from edgetrain.support.installation import extra_command
 from edgetrain.support.user_cache import cache_folder
 from edgetrain.tasks.base import Task
-from edgetrain.tasks.calls import build_model, models_of
+from edgetrain.tasks.calls import OURS, models_of
+from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, entry_key, program_id_of, read_entry, write_entry
 from edgetrain.tasks.kinds import loss_named
 from edgetrain.tasks.silence import quiet
 
 if TYPE_CHECKING:
-    from edgetrain.tasks.compiler.frozen_prefix import Halves
+    from edgetrain.tasks.compiler.preparing import Prepared
 
 Progress = Callable[[str], None]
 
@@ -33,24 +37,44 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
 
     Raises:
         UsageError: the task has no model of this name.
-        TaskInvalid: the task does not define a Keras model for its examples.
+        TaskInvalid: the task does not define a Keras model for its examples, or the model does something that programs do not.
         ExtraMissing: TensorFlow is not installed.
         LayerNotSupported: the model has a layer that no program can train; the message names it.
         ProgramInvalid: the result does not train as Keras does.
     """
-    name = chosen_model(task, model)
-    task, report = task.with_model(name), progress or _say_nothing
-    report("importing TensorFlow")
-    with quiet():
-        exporting = _import_exporting()
-        from edgetrain.tasks.compiler import variables
+    return _program(task, chosen_model(task, model), progress or _say_nothing, None)
 
-        keras_model = exporting.seeded(lambda: build_model(task, name), INITIAL_SEED)
-    report(f"converting {task.name}/{name} ({keras_model.count_params():,} parameters)")
+
+def _program(task: Task, name: str, report: Progress, cache: Path | None) -> BuiltProgram:
+    """Build the task's Keras model. Return its program from `cache`, if that still equals the model, or else a new one."""
+    task = task.with_model(name)
+    if cache is None:
+        report("importing TensorFlow")
+    with ExitStack() as stack:
+        with quiet():
+            model = stack.enter_context(_import_preparing().prepared(task, name))
+            from edgetrain.tasks.compiler.checking import check_program
+            from edgetrain.tasks.compiler.examples import ids_of
+            from edgetrain.tasks.compiler.fingerprints import fingerprint
+
+            key = entry_key(task, name, None if is_built_in(task) else fingerprint(model.model, model.spec))
+            built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
+            if built is not None:
+                check_program(built.files[keys.PROGRAM_FILE], model.spec, model.reference)
+        for remark in model.remarks:
+            report(remark)
+        if built is None:
+            built = _converted(model, report)
+        return replace(built, key=key, ids=ids_of(model.model))
+
+
+def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
+    from edgetrain.tasks.compiler import exporting, variables
+    from edgetrain.tasks.compiler.checking import check_program
+
+    spec, halves, learner = model.spec, model.halves, model.learner
+    report(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)")
     with quiet():
-        spec, halves = program_spec(task, name, keras_model)
-        learner = keras_model if halves is None else halves.head
-        exporting.check_answer(keras_model, spec)
         slow = exporting.slow_because(learner, spec)
     if not spec.weights:
         report("all layers of this model are frozen: training will not change it")
@@ -58,33 +82,19 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
         ways = exporting.ways_of_layers(learner, spec)
         report(f"this model uses TensorFlow's gradients, which makes training slower: {slow}{ways and f'. {ways}'}")
     with quiet():
-        network = exporting.differentiated(learner, spec)
-        program = exporting.export_program(learner, spec, front=halves and halves.front, network=network)
+        program = exporting.export_program(learner, spec, front=halves and halves.front)
     report("checking the program against Keras")
     with quiet():
-        exporting.check_program(program, keras_model, spec, halves, network=network)
-    spec, frozen = _frozen(keras_model, spec, report)
+        check_program(program, spec, model.reference)
+    spec, frozen = _frozen(model.model, spec, report)
     files = {
         keys.PROGRAM_FILE: program,
-        keys.WEIGHTS_FILE: weights.encode(variables.program_weights(keras_model)),
+        keys.WEIGHTS_FILE: weights.encode(variables.program_weights(model.model)),
         keys.SPEC_FILE: _json(spec),
         **frozen,
-        **licence_files(keras_model),
+        **licence_files(model.model),
     }
-    return BuiltProgram(task.name, name, program_id_of(files), spec, files)
-
-
-def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, "Halves | None"]:
-    """Return the `task.json` of the program for a Keras model of the task, and the model's halves if it begins with frozen layers."""
-    from edgetrain.tasks.compiler import exporting, frozen_prefix, variables
-
-    spec, halves = (
-        task_spec(task, name, variables.weight_specs(model), model.loss.given),
-        frozen_prefix.halves_of(model),
-    )
-    learner = model if halves is None else halves.head
-    frozen = {"features": None if halves is None else halves.features, "constants": frozen_prefix.frozen_numbers(model)}
-    return exporting.with_layers_of(learner, spec.model_copy(update=frozen)), halves
+    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files)
 
 
 def licence_files(model: Any) -> dict[str, bytes]:
@@ -100,46 +110,60 @@ def licence_files(model: Any) -> dict[str, bytes]:
 def load_or_build(
     task: Task, model: str | None = None, *, cache: Path | None = None, progress: Progress | None = None
 ) -> BuiltProgram:
-    """Return the program from the cache, or build it with `build_program`. TensorFlow is imported only to build.
+    """Return the program from the cache, or build it as `build_program` does.
 
-    `cache` is a folder, by default the user's. A damaged entry is built again. There is no caching if the task's class has no source file,
-    or if the folder cannot be written.
+    For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model is always built, because it may depend on any file
+    or variable: only its conversion is saved. `cache` is a folder, by default the user's. A damaged entry is built again.
 
     Raises:
-        UsageError, ExtraMissing, LayerNotSupported, ProgramInvalid: see `build_program`.
+        UsageError, TaskInvalid, ExtraMissing, LayerNotSupported, ProgramInvalid: see `build_program`.
     """
-    name = chosen_model(task, model)
-    key = entry_key(task, name)
-    if key is None:
-        return build_program(task, name, progress=progress)
-    entry = (cache or default_cache()) / task.name / key
-    built = read_entry(entry, task.name, name)
-    if built is None:
-        built = build_program(task, name, progress=progress)
-        _keep(entry, built, progress)
+    name, cache = chosen_model(task, model), cache or default_cache()
+    if not is_built_in(task):
+        built = _program(task, name, progress or _say_nothing, cache)
+    elif (known := read_entry(cache / task.name / entry_key(task, name), task.name, name)) is not None:
+        return known
+    else:
+        built = replace(build_program(task, name, progress=progress), key=entry_key(task, name))
+    keep_program(built, cache=cache, progress=progress)
     return built
 
 
-def keep_program(task: Task, built: BuiltProgram, *, progress: Progress | None = None) -> None:
-    """Store a build in the user's cache, for `load_or_build`."""
-    key = entry_key(task, built.model)
-    if key is not None:
-        _keep(default_cache() / task.name / key, built, progress)
-
-
-def _keep(entry: Path, built: BuiltProgram, progress: Progress | None) -> None:
+def keep_program(built: BuiltProgram, *, cache: Path | None = None, progress: Progress | None = None) -> None:
+    """Store a build in the cache for `load_or_build`, unless it is there."""
+    if built.key is None:
+        return
+    entry = (cache or default_cache()) / built.task / built.key
     try:
-        write_entry(entry, built)
+        if read_entry(entry, built.task, built.model) is None:
+            write_entry(entry, built)
     except OSError as error:
         if progress is not None:
             progress(f"The program cannot be cached: {entry.parent} is not writable ({_reason(error)}).")
 
 
 def built_before(task: Task, model: str | None = None) -> BuiltProgram | None:
-    """Return the program from the user's cache, or None."""
+    """Return the program of one of Edgetrain's own tasks from the user's cache, or None."""
     name = chosen_model(task, model)
-    key = entry_key(task, name)
-    return None if key is None else read_entry(default_cache() / task.name / key, task.name, name)
+    return read_entry(default_cache() / task.name / entry_key(task, name), task.name, name)
+
+
+def described(task: Task, model: str | None = None) -> tuple[Task, TaskSpec | None]:
+    """Return the task with what its model was compiled with, and the `task.json` of its program if that is known without a conversion.
+
+    Raises:
+        TaskInvalid, LayerNotSupported: see `build_program`.
+    """
+    if is_built_in(task) or find_spec("keras") is None:
+        built = built_before(task, model)
+        return task, None if built is None else built.spec
+    with quiet(), _import_preparing().prepared(task, chosen_model(task, model)) as prepared:
+        return prepared.task, prepared.spec
+
+
+def is_built_in(task: Task) -> bool:
+    """Return whether a task is one of Edgetrain's own."""
+    return type(task).__module__.startswith(OURS)
 
 
 def default_cache() -> Path:
@@ -165,7 +189,7 @@ def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dic
 
     try:
         with quiet():
-            template = template_of(model, spec.model_copy(update={"features": None}))
+            template = template_of(model, spec.model_copy(update={"features": None, "weighted": False}))
     except ProgramInvalid as error:
         report(f"published versions will have no {keys.MODEL_FILE}: {error}")
         return spec, {}
@@ -179,14 +203,14 @@ def _json(document: Contract) -> bytes:
     return (document.model_dump_json(indent=2) + "\n").encode()
 
 
-def _import_exporting() -> Any:
+def _import_preparing() -> Any:
     try:
-        from edgetrain.tasks.compiler import exporting
+        from edgetrain.tasks.compiler import preparing
     except ModuleNotFoundError as error:
         raise ExtraMissing(
             f"building a task needs {error.name}, which is not installed: {extra_command('tasks')}"
         ) from error
-    return exporting
+    return preparing
 
 
 def task_spec(task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss: Any = None) -> TaskSpec:
@@ -194,6 +218,7 @@ def task_spec(task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss
 
     The model's `loss` may differ from the task's (`edgetrain.tasks.compiler.losses.loss_for`).
     """
+    class_weight = class_weight_of(task)
     return TaskSpec(
         task=task.name,
         title=task.title,
@@ -210,6 +235,8 @@ def task_spec(task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss
         kind=task.kind,
         run_defaults=task.run_defaults,
         training_defaults=task.training_defaults,
+        weighted=task.weighted is True or class_weight is not None,
+        class_weight=class_weight,
     )
 
 

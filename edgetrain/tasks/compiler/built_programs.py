@@ -7,14 +7,16 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from importlib import metadata
 from pathlib import Path
 from typing import Any, Final
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
+from edgetrain.errors import DataFileInvalid
+from edgetrain.tables import Columns, Number
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.own import SOURCE_SHA256
 from edgetrain.tasks.sources import digest_of, read_sources
@@ -43,6 +45,11 @@ SOURCES: Final = (
     "tasks/base.py",
     "tasks/compiler/building.py",
     "tasks/calls.py",
+    "tasks/class_weights.py",
+    "tasks/copies.py",
+    "tasks/compiled/*.py",
+    "tasks/compiler/examples.py",
+    "tasks/compiler/preparing.py",
     "tasks/compiler/converting.py",
     "tasks/detection.py",
     "tasks/compiler/differentiating/*.py",
@@ -65,7 +72,18 @@ SOURCES: Final = (
 )
 #: Packages whose version affects a program; TensorFlow has two names.
 PACKAGES: Final = ("tensorflow", "tensorflow-cpu", "keras", "numpy")
+#: Attributes that imports and programs may change in one of Edgetrain's tasks.
+SETTINGS: Final = ("labels", "x", "y", "client", "metrics", "program_batch", "class_weight", "weighted")
 RECORD: Final = "build.json"
+
+
+@dataclass(frozen=True)
+class Ids:
+    """The `places` in an example, counted through all its axes, whose numbers choose one of the `rows` of an embedding `layer`."""
+
+    layer: str
+    rows: int
+    places: tuple[int, ...]
 
 
 @dataclass(frozen=True)
@@ -73,7 +91,7 @@ class BuiltProgram:
     """A training program with its initial weights and `task.json`; the keys of `files` are names from `edgetrain.keys`.
 
     Unless the model cannot be frozen, there is also the template for freezing it with trained weights, and for a detector `detector.json`.
-    A model with a pretrained backbone has its `LICENSE`.
+    A model with a pretrained backbone has its `LICENSE`. `key` is its name in the cache. `ids` are known for the tasks of users.
     """
 
     task: str
@@ -81,6 +99,36 @@ class BuiltProgram:
     program_id: str
     spec: TaskSpec
     files: Mapping[str, bytes]
+    key: str | None = field(default=None, compare=False)
+    ids: tuple[Ids, ...] = field(default=(), compare=False)
+
+    def for_data(self, index: DataIndex | None) -> "BuiltProgram":
+        """Return the program with the names of the data's columns in its `task.json`, so that devices and predictions can read tables."""
+        known, columns = dict(self.spec.preprocessing), () if index is None else index.columns
+        if columns and all(columns) and len(set(columns)) == len(columns):
+            known.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
+        if index is not None and TABLE_COLUMNS in known and "label_column" in index.source:
+            known[LABEL_COLUMN] = index.source["label_column"]
+        if known == self.spec.preprocessing:
+            return self
+        spec = self.spec.model_copy(update={"preprocessing": known})
+        files = {**self.files, keys.SPEC_FILE: (spec.model_dump_json(indent=2) + "\n").encode()}
+        return replace(self, program_id=program_id_of(files), spec=spec, files=files, key=None)
+
+    def check_ids(self, where: str, x: Any) -> None:
+        """Check that embeddings have a row for each id in these examples.
+
+        Raises:
+            DataFileInvalid: one has not.
+        """
+        for ids in self.ids:
+            values = x[:].reshape(len(x), -1)[:, ids.places]
+            wrong = values[(values < 0) | (values >= ids.rows) | (values % 1 != 0)]
+            if wrong.size:
+                raise DataFileInvalid(
+                    f"{where} has the id {wrong[0]:.10g}, and {ids.layer} has {ids.rows:,} rows: expected whole numbers from 0 to "
+                    f"{ids.rows - 1}, or a larger input_dim"
+                )
 
 
 def task_sha256(task: Task) -> str | None:
@@ -96,25 +144,16 @@ def task_sha256(task: Task) -> str | None:
     return digest_of(read_sources(file, module)) if file.is_file() else None
 
 
-def entry_key(task: Task, model: str) -> str | None:
-    """Return a hash of everything that affects the program, without importing TensorFlow. None: the task's source is not available."""
-    task = task.with_model(model)
-    own = task_sha256(task)
-    if own is None:
-        return None
-    root = Path(edgetrain.__file__).parent
+def entry_key(task: Task, model: str, fingerprint: str | None = None) -> str:
+    """Return a hash of everything that affects the program, without importing TensorFlow.
+
+    A user's model may depend on anything, so it needs its `fingerprint`. One of Edgetrain's follows from the task's source and settings.
+    """
+    task, root = task.with_model(model), Path(edgetrain.__file__).parent
     sources = {str(path.relative_to(root)): path.read_bytes() for part in SOURCES for path in sorted(root.glob(part))}
-    digests = {name: hashlib.sha256(body).hexdigest() for name, body in sources.items()} | {"task": own}
-    return _digest(
-        {
-            "model": model,
-            "class": type(task).__qualname__,
-            "labels": task.labels,
-            "y": [tensor.shape for tensor in task.y],
-            "sources": digests,
-            "packages": _versions(),
-        }
-    )
+    digests = {name: hashlib.sha256(body).hexdigest() for name, body in sources.items()}
+    own = fingerprint or [task_sha256(task), type(task).__qualname__, *(repr(getattr(task, name)) for name in SETTINGS)]
+    return _digest({"model": model, "task": own, "sources": digests, "packages": _versions()})
 
 
 def _versions() -> dict[str, str]:

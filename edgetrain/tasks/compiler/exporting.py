@@ -1,31 +1,23 @@
 """Convert a Keras model into the bytes of a training program. Importing this module imports TensorFlow."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
 import keras
-import numpy as np
-import numpy.typing as npt
 import tensorflow as tf
 from tensorflow.lite.python.convert_phase import ConverterError
 
-from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
+from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.detection.centres import BOX_NUMBERS
-from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime import signatures
-from edgetrain.runtime.engines import engine_of
 from edgetrain.runtime.metrics import is_single_logit
-from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks.compiler.converting import Signature, program_of, stored_program_of, traced
 from edgetrain.tasks.compiler.differentiating.learning import mean_of
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
-from edgetrain.tasks.compiler.differentiating.settings import layers_within
-from edgetrain.tasks.compiler.frozen_prefix import Halves
 from edgetrain.tasks.compiler.half_precision import halved
-from edgetrain.tasks.compiler.losses import keras_loss_of
 from edgetrain.tasks.compiler.lowering import NoFastForm, layers_without_fast_form, lower
 from edgetrain.tasks.compiler.lowering.network import Network
 from edgetrain.tasks.compiler.lowering.planning import plan_of
@@ -33,15 +25,10 @@ from edgetrain.tasks.compiler.variables import (
     constrained_of,
     is_in_layers_order,
     program_variables,
-    program_weights,
     statistics_of,
 )
 
 Tensor = Any
-#: Allowed difference between a new program and Keras, relative to Keras's values: well above rounding errors (and a tie in a max-pool that
-#: rounding decides differently), well below the effect of a conversion that lost something.
-TOLERANCE: Final = 0.02
-CHECK_SEED: Final = 11
 #: How many layers an error message names.
 MOST_NAMED: Final = 10
 
@@ -84,20 +71,23 @@ def export_program(
     only: Sequence[str] = (),
     *,
     front: Any = None,
-    network: Differentiated | None = None,
 ) -> bytes:
     """Return the model's training program, with all signatures or with `only` some (to examine one of them).
 
-    Equal models give equal bytes. If a model was cut in two (`edgetrain.tasks.compiler.frozen_prefix`), `model` is the head. To use the
-    result of `differentiated` again, pass it as `network`: its step is then traced once.
+    Equal models give equal bytes. If a model was cut in two (`edgetrain.tasks.compiler.frozen_prefix`), `model` is the head.
 
     Raises:
         LayerNotSupported: the model has a layer that no program can train; the message names it.
     """
     every = [signatures.GRADIENTS, signatures.TRAIN, signatures.INFER]
     own = [signatures.MEASURE] if spec.own_metrics else []
-    wanted = only or [*every, *own, *([signatures.PROJECT] if spec.constrained else [])]
-    network = network or differentiated(model, spec)
+    wanted = only or [
+        *every,
+        *own,
+        *([signatures.PROJECT] if spec.constrained else []),
+        *([signatures.UNMASKED] if spec.masked else []),
+    ]
+    network = differentiated(model, spec)
     is_fast = network is None
     traced_signatures = signatures_of(model, spec, wanted, apart=is_fast, network=network)
     if front is not None and not only:
@@ -151,6 +141,8 @@ def _lowered(model: Any, spec: TaskSpec) -> Network:
         NoFastForm: it has none.
     """
     network = lower(model, spec.program_batch, spec.loss)
+    if spec.weighted:
+        raise NoFastForm("labels have weights")
     if not is_in_layers_order(model):
         raise NoFastForm("nested models have branches")
     return network
@@ -167,60 +159,6 @@ def with_layers_of(model: Any, spec: TaskSpec) -> TaskSpec:
     return spec.model_copy(update={"statistics": statistics_of(model), "noise": noise})
 
 
-def check_program(
-    program: bytes,
-    model: Any,
-    spec: TaskSpec,
-    halves: Halves | None = None,
-    *,
-    network: Differentiated | None = None,
-) -> None:
-    """Check that the program infers and trains as Keras does, on random examples, in each engine.
-
-    `halves` are those of a model that was cut in two, and `network` is what `export_program` got. A conversion can lose weights silently;
-    the program's results are then NaN or noise.
-
-    Raises:
-        ProgramInvalid: the results differ.
-    """
-    loaded = TrainingProgram(program, spec, "litert")
-    network = network or differentiated(model if halves is None else halves.head, spec)
-    _check_training(loaded, model, spec, halves, network)
-    if engine_of(spec) == "native":
-        _check_training(TrainingProgram(program, spec, "native"), model, spec, halves, network)
-
-
-def _check_training(
-    loaded: TrainingProgram, model: Any, spec: TaskSpec, halves: Halves | None, network: Differentiated | None
-) -> None:
-    rng = np.random.default_rng(CHECK_SEED)
-    weights = program_weights(model)
-    x = random_examples(rng, model, spec, spec.program_batch)
-    labels = _random_labels(rng, spec, loaded.classes)
-    wanted = np.asarray(model(x, training=False))
-    compare("infer of the program", {"logits": loaded.infer(weights, x)}, {"logits": wanted})
-    noise = np.random.default_rng(CHECK_SEED).random(spec.noise, np.float32)
-    seen = x if halves is None else np.asarray(halves.front(x, training=False))
-    loss, gradients = _keras_step(model if halves is None else halves.head, seen, labels, spec, noise, network)
-    one_step = ClientSettings(epochs=1, batch_size=len(x), shuffle=False, learning_rate=1.0)
-    (y,) = (tensor.name for tensor in spec.y)
-    same = np.random.default_rng(CHECK_SEED)
-    outcome = loaded.train(weights, x, {y: labels}, one_step, same, deadline=None)
-    moved = {name: weights[name] - outcome.weights[name] for name in weights}
-    expected = dict(zip(weights, gradients, strict=True))
-    for name in spec.constrained:
-        constraint = program_variables(model)[name].constraint
-        expected[name] = weights[name] - np.asarray(constraint(tf.constant(weights[name] - expected[name])))
-    compare("gradients of the program", moved, expected)
-    compare("loss of the program", {"loss": np.asarray(outcome.loss)}, {"loss": np.asarray(loss)})
-    own = {name: np.mean(model.own_metrics[name](tf.constant(labels, tf.float32), wanted)) for name in spec.own_metrics}
-    compare(
-        "metrics of the program",
-        {name: np.asarray(value) for name, value in loaded.measure(labels, wanted).items()},
-        own,
-    )
-
-
 def signatures_of(
     model: Any, spec: TaskSpec, wanted: Sequence[str], *, apart: bool = False, network: Differentiated | None = None
 ) -> dict[str, Signature]:
@@ -235,9 +173,10 @@ def signatures_of(
         return network or _lowered(model, spec)
 
     def step(*arguments: Tensor) -> dict[str, Tensor]:
-        x, y, mask, learning_rate, *noise = arguments[:first_weight]
+        x, y, mask, learning_rate, *others = arguments[:first_weight]
         weights = arguments[first_weight:]
-        loss, gradients = computed().loss_and_gradients(x, y, mask, learning_rate, weights, *noise)
+        more = dict(zip(["factors"] * spec.weighted + ["noise"] * bool(spec.noise), others, strict=True))
+        loss, gradients = computed().loss_and_gradients(x, y, mask, learning_rate, weights, **more)
         after = [weight - gradient for weight, gradient in zip(weights, gradients, strict=True)]
         return {
             signatures.LOSS: loss,
@@ -267,6 +206,8 @@ def signatures_of(
         traced_by_name[signatures.MEASURE] = _measure(model, spec)
     if signatures.PROJECT in wanted:
         traced_by_name[signatures.PROJECT] = _project(model, spec)
+    if network is not None and signatures.UNMASKED in wanted:
+        traced_by_name[signatures.UNMASKED] = traced(lambda x: {signatures.COUNTED: network.counted(x)}, inputs[:1])
     return {name: traced_by_name[name] for name in wanted}
 
 
@@ -290,10 +231,11 @@ def _measure(model: Any, spec: TaskSpec) -> Signature:
         signatures.batched(y, y.name, batch),
         TensorSpec(name=signatures.LOGITS, shape=(batch, *model.output_shape[1:])),
         TensorSpec(name=signatures.MASK, shape=(batch,)),
+        *signatures.weighting_inputs(spec),
     ]
 
-    def measure(labels: Tensor, answers: Tensor, mask: Tensor) -> dict[str, Tensor]:
-        means = (mean_of(model.own_metrics[name], labels, answers, mask) for name in spec.own_metrics)
+    def measure(labels: Tensor, answers: Tensor, mask: Tensor, *factors: Tensor) -> dict[str, Tensor]:
+        means = (mean_of(model.own_metrics[name], labels, answers, mask, *factors) for name in spec.own_metrics)
         return {signatures.metric(i): mean for i, mean in enumerate(means)}
 
     return traced(measure, arguments)
@@ -309,60 +251,3 @@ def _project(model: Any, spec: TaskSpec) -> Signature:
         return {argument.name: weight for argument, weight in zip(arguments, bounded, strict=True)}
 
     return traced(project, arguments)
-
-
-def _keras_step(
-    model: Any,
-    x: npt.NDArray[np.float32],
-    labels: npt.NDArray[Any],
-    spec: TaskSpec,
-    noise: npt.NDArray[np.float32],
-    network: Differentiated | None,
-) -> tuple[float, list[npt.NDArray[np.float32]]]:
-    """Return the mean loss and its gradients, computed by TensorFlow."""
-    if network is not None:
-        arguments = [
-            x,
-            labels.astype(np.float32),
-            np.ones(len(x), np.float32),
-            np.float32(1),
-            *program_weights(model).values(),
-        ]
-        loss, *gradients = network.reference(arguments, noise)
-        return float(loss), gradients
-    with tf.GradientTape() as tape:
-        loss = tf.reduce_mean(keras_loss_of(model, spec)(tf.constant(labels, tf.float32), model(x, training=True)))
-    variables = [variable.value for variable in program_variables(model).values()]
-    return float(loss), [tf.convert_to_tensor(gradient).numpy() for gradient in tape.gradient(loss, variables)]
-
-
-def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count: int) -> npt.NDArray[np.float32]:
-    """Return numbers from 0 to 1, or whole ones for a model that uses them as indices of an embedding."""
-    x = rng.random((count, *spec.x.shape), np.float32)
-    rows = [layer.input_dim for layer in layers_within(model) if isinstance(layer, keras.layers.Embedding)]
-    return np.floor(x * np.float32(min(rows))) if rows else x
-
-
-def _random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt.NDArray[Any]:
-    """Return random labels for a batch; for a detector two objects in each picture."""
-    shape = (spec.program_batch, *spec.y[0].shape)
-    if spec.kind == "regression":
-        return rng.random(shape, np.float32)
-    if spec.kind != "detection":
-        return rng.integers(0, classes if spec.kind == "classification" else 2, shape)
-    objects = np.zeros((spec.program_batch, *spec.y[0].shape), np.float32)
-    objects[:, :, 0] = -1
-    for pictures, (low, high) in zip((objects[:, 0], objects[:, 1]), ((0.05, 0.45), (0.55, 0.95)), strict=True):
-        pictures[:, 0] = rng.integers(0, classes, len(pictures))
-        pictures[:, 1:5] = np.sort(rng.uniform(low, high, (len(pictures), 2, 2)), axis=1).reshape(-1, 4)
-    return objects
-
-
-def compare(what: str, actual: Mapping[str, npt.NDArray[Any]], wanted: Mapping[str, npt.NDArray[Any]]) -> None:
-    """Raise `ProgramInvalid` if a value differs from Keras's by more than TOLERANCE."""
-    for name, expected in wanted.items():
-        apart, size = float(np.linalg.norm(actual[name] - expected)), float(np.linalg.norm(expected))
-        if not apart <= TOLERANCE * max(size, TOLERANCE):
-            raise ProgramInvalid(
-                f"{what}: {name} differs from Keras's result by {apart:.3g}, at a magnitude of {size:.3g}"
-            )

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import numpy as np
 from keras import Input, KerasTensor, Model, Sequential, layers, tree
+from keras.src.backend import get_keras_mask
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.tasks.compiler.variables import NAMES, program_variables
@@ -43,13 +44,13 @@ class Halves:
 def halves_of(model: Any) -> Halves | None:
     """Cut a model before its first layers that learn or are random.
 
-    Return None if there is no frozen layer before them, or if the features are much larger than an example.
+    Return None if there is no frozen layer before them, or if the features have a mask or are much larger than an example.
     """
     weights = program_variables(model)
     cut = _Cut({id(variable) for variable in weights.values()})
     example = Input(model.inputs[0].shape[1:], dtype=model.inputs[0].dtype)
     answer = cut.through(model, example)
-    if not cut.features or not cut.has_frozen:
+    if not cut.features or not cut.has_frozen or any(get_keras_mask(feature) is not None for feature in cut.features):
         return None
     if sum(prod(feature.shape[1:]) for feature in cut.features) > MOST_TIMES * prod(example.shape[1:]):
         return None

@@ -17,16 +17,15 @@ from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.metrics import is_single_logit
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.compiled.outputs import one_hot
 from edgetrain.tasks.compiler.lowering.centres import losses_and_gradient
 from edgetrain.tasks.compiler.lowering.losses import TARGETS
-from edgetrain.tasks.kinds import CLASSES, OWN, loss_named
+from edgetrain.tasks.kinds import CLASSES, OF_LOGITS, OWN, loss_named
 
 Tensor = Any
 LossFunction = Callable[[Tensor, Tensor], Tensor]
 #: Activations that convert logits into probabilities.
 ENDINGS: Final[Mapping[str, Callable[[Tensor], Tensor]]] = {"softmax": tf.nn.softmax, "sigmoid": tf.nn.sigmoid}
-#: Losses of logits that are not probabilities.
-OF_LOGITS: Final = ("hinge", "squared_hinge", "categorical_hinge")
 #: Losses that Keras computes only for a whole batch, unless it gets the axes to sum over.
 OVER_AXES: Final = ("dice", "tversky")
 
@@ -76,14 +75,23 @@ class KerasLoss:
         Raises:
             TaskInvalid: the task's own function does not return a loss for each example.
         """
+        return self.each(labels, logits, ())
+
+    def each(self, labels: Tensor, logits: Tensor, steps: tuple[int, ...]) -> Tensor:
+        """Return the losses [batch, *steps].
+
+        Raises:
+            TaskInvalid: the task's own function does not return a loss for each example, or for each step.
+        """
         name = loss_named(self.given) or OWN
         losses = self._own(labels, logits) if name == OWN else self._named(name, labels, logits)
-        if not losses.shape.rank or losses.shape[0] != logits.shape[0]:
-            called = getattr(self.given, "__name__", name)
+        wanted = (logits.shape[0], *steps)
+        if tuple(losses.shape[: len(wanted)]) != wanted:
+            called, unit = getattr(self.given, "__name__", name), "step" if steps else "example"
             raise TaskInvalid(
-                f"{called} returns {losses.shape} for a batch of {logits.shape[0]}: expected a number for each example"
+                f"{called} returns {losses.shape} for a batch of {logits.shape[0]}: expected a number for each {unit}"
             )
-        return tf.reduce_mean(tf.reshape(losses, [losses.shape[0], -1]), 1)
+        return tf.reduce_mean(tf.reshape(losses, [*wanted, -1]), -1)
 
     def _named(self, name: str, labels: Tensor, logits: Tensor) -> Tensor:
         if name in KERAS_LOSSES:
@@ -101,7 +109,9 @@ class KerasLoss:
         return function(truth, predicted, **axes)
 
     def _own(self, labels: Tensor, logits: Tensor) -> Tensor:
-        answers = ENDINGS[self.ending](logits) if self.ending else logits
+        answers = keras.activations.get(self.ending)(
+            logits
+        )  # Keras's losses find the logits behind its own activations
         if not isinstance(self.given, keras.losses.Loss):
             return self.given(tf.cast(labels, tf.int32) if self.kind == "classification" else labels, answers)
         is_sparse = "sparse" in type(self.given).__name__.lower()
@@ -112,8 +122,7 @@ class KerasLoss:
         labels = tf.cast(labels, tf.float32)
         if not self._is_exclusive(logits):
             return labels
-        classes = tf.constant([float(number) for number in range(logits.shape[-1])])
-        return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - classes))
+        return one_hot(labels, logits.shape[-1])
 
     def _is_exclusive(self, logits: Tensor) -> bool:
         """Return whether each example has one class, and a logit for each."""

@@ -16,8 +16,10 @@ from ai_edge_litert.schema_py_generated import Model
 from edgetrain.contracts import FrozenWeight, TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import frozen_with
+from edgetrain.tasks.compiler.checking import compare
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
-from edgetrain.tasks.compiler.exporting import compare, random_examples, slow_because
+from edgetrain.tasks.compiler.examples import random_examples
+from edgetrain.tasks.compiler.exporting import slow_because
 from edgetrain.tasks.compiler.freezing import freeze, freeze_general, outputs_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights
 

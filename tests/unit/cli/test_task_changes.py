@@ -48,12 +48,12 @@ def program(federation: Federation) -> ProgramPointer:
     return read_program(federation.models, read_index(federation.data, "flowers"))[0]
 
 
-def test_a_file_that_is_as_it_was_builds_nothing(
+def test_a_file_that_is_as_it_was_keeps_its_program(
     edgetrain_: Edgetrain, federation: Federation, file: Path, built: list[str]
 ) -> None:
     before = program(federation)
     outcome = edgetrain_("federate", "--task", str(file), "--rounds", "2")
-    assert (outcome.code, built, program(federation)) == (0, [], before)
+    assert (outcome.code, built, program(federation)) == (0, ["model"], before), "its model may depend on other files"
     assert "changed" not in outcome.stderr
 
 
@@ -67,8 +67,8 @@ def test_an_edited_network_is_built_again_and_trained(
     assert outcome.code == 0
     assert after.program_id != before.program_id
     assert f"has changed since its program was built: new runs use program {after.program_id}" in outcome.stderr
-    assert edgetrain_("federate", "--task", str(file), "--rounds", "2").code == 0
-    assert built == ["model"], "once"
+    assert "changed" not in edgetrain_("federate", "--task", str(file), "--rounds", "2").stderr
+    assert (built, program(federation)) == (["model", "model"], after)
 
 
 def test_an_edited_module_of_its_folder_counts_as_the_file(
@@ -119,6 +119,7 @@ def test_an_existing_run_continues_with_its_original_program(
 ) -> None:
     words = ("federate", "--task", str(file), "--rounds", "2", "--run-id", "mine")
     assert edgetrain_(*words).code == 0
+    built.clear()
     edit(file, '"low", "middle", "high"', '"low", "high"')
     assert edgetrain_(*words).code == 0
     assert built == []
@@ -141,7 +142,7 @@ def test_a_program_of_an_earlier_version_is_compared_by_building(
         patch.setattr(building, "load_or_build", refuse)
         outcome = edgetrain_("federate", "--task", str(file), "--rounds", "2")
     assert outcome.code == 0
-    assert f"It is unknown whether {file} has changed since" in outcome.stderr
+    assert f"It is unknown whether {file} builds the same model" in outcome.stderr
     outcome = edgetrain_("federate", "--task", str(file), "--rounds", "2")
     assert (outcome.code, built, program(federation)) == (0, ["model"], before)
     assert "changed" not in outcome.stderr

@@ -15,10 +15,9 @@ from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.errors import LayerNotSupported
 from edgetrain.sdk import documents
 from edgetrain.sdk.programs import current_program
-from edgetrain.tasks import model_file, own
+from edgetrain.tasks import own
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.digits import Digits
-from edgetrain.tasks.model_shapes import ModelShapes
 from tests.unit.fakes import leaf
 
 
@@ -124,12 +123,12 @@ def test_a_task_of_ones_own_by_its_file(edgetrain_, federation, flowers, tmp_pat
     assert f"edgetrain federate --task {flowers}" in edgetrain_(*words[:-1]).stderr
 
 
-def test_a_task_shows_the_size_of_an_update(edgetrain_, tmp_path, monkeypatch):
-    monkeypatch.setattr(
-        model_file, "shapes_of", lambda build, source: ModelShapes((2,), (2,), "linear", sent=1500, frozen=70000)
-    )
+def test_a_task_shows_the_size_of_an_update(edgetrain_, tmp_path):
     file = tmp_path / "porch.py"
-    file.write_text("def model():\n    return None\n")
+    file.write_text(
+        "from keras import Input, Sequential, layers\n"
+        "model = Sequential([Input((499,)), layers.Dense(140, trainable=False), layers.Dense(10), layers.Dense(9, use_bias=False)])\n"
+    )
     output = edgetrain_("tasks", "show", str(file)).stdout
     assert "1,500 parameters (6.0 kB)" in output
     assert "70,000 parameters of frozen layers" in output
@@ -146,7 +145,6 @@ def stones(tmp_path, monkeypatch):
     folder.mkdir()
     (tables / "a.csv").write_text("weight,size,sort\n" + "1,2,flint\n3,4,marble\n" * 5)
     monkeypatch.chdir(folder)
-    monkeypatch.setattr(model_file, "shapes_of", lambda build, source: ModelShapes((2,), (2,), "linear"))
     return ("data", "import", "--task", "stones", "--csv", str(tables))
 
 
@@ -162,14 +160,13 @@ def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
     before = Path("stones.py").read_text()
     assert edgetrain_(*stones, "--json").document["dataset_id"] == outcome.document["dataset_id"]
     assert Path("stones.py").read_text() == before
-    again = edgetrain_(*stones, "--learn", "classes")
+    again = edgetrain_(*stones, "--learn", "numbers")
     assert (again.code, "--learn is only for new tasks" in again.sentence) == (2, True)
     assert current_program(federation.models, "stones") is not None
 
 
 def test_folders_of_pictures_get_a_task(edgetrain_, federation, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(model_file, "shapes_of", lambda build, source: ModelShapes((64, 64, 3), (2,), "linear"))
     for client, label in product(("north", "south"), ("oak", "birch")):
         place = Path("leaves", client, label)
         place.mkdir(parents=True)
@@ -347,7 +344,7 @@ def test_an_import_prints_the_examples_of_each_class_and_client(edgetrain_, fede
         in outcome.stderr
     )
     assert f"Next: edgetrain federate --task {flowers}" in outcome.stderr
-    remark = "Input columns, in the order of c00.csv: a, b, c, d"
+    remark = "Input columns: a, b, c, d"
     assert remark in outcome.stderr
     again = edgetrain_("data", "import", "--task", flowers, "--csv", str(tmp_path), "--test-share", "0.1", "--json")
     assert remark in again.stderr, "nothing is read again, and it is still said"

@@ -57,3 +57,61 @@ def test_what_cannot_be_read_is_named(folder, tmp_path):
         ClassFolders(_task(), folder / "garden", HoldOut())
     with pytest.raises(UsageError, match="is not an image classifier"):
         ClassFolders(edited(), folder, HoldOut())
+
+
+def _write(folder, *places, size=(6, 6)):
+    for place in places:
+        (folder / place).parent.mkdir(parents=True, exist_ok=True)
+        Image.new("RGB", size, "red" if "red" in place else "blue").save(folder / place)
+
+
+def _counts(source):
+    return {(part.client, part.held_out): len(part.y) for part in source}
+
+
+def test_all_formats_subfolders_and_sizes_are_read_and_other_files_are_named(tmp_path):
+    _write(tmp_path, "a/red/1.webp", "a/red/2.BMP", "a/red/monday/early/3.tif", "a/blue/4.gif", "a/cover.png")
+    _write(tmp_path, "a/blue/phone.jpg", size=(5712, 200))
+    (tmp_path / "a/red/clip.mov").write_bytes(b"x")
+    source = ClassFolders(_task(), tmp_path, HoldOut(0))
+    (part,) = source
+    assert np.abs(part.x[:].mean((1, 2)) - ([COLOURS["Blue"]] * 2 + [COLOURS["red"]] * 3)).max() <= 2
+    assert source.notes == [
+        "Skipped files that are not images: 1 (a/red/clip.mov)",
+        "Skipped images outside the folders of classes: 1 (a/cover.png)",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "splits", "clients", "counts"),
+    [
+        (
+            "{split}/{name}",
+            ("train", "valid", "test"),
+            2,
+            {("", True): 4, ("client-000", False): 2, ("client-001", False): 2},
+        ),
+        ("{split}/{name}", ("Train", "val"), 1, {("", True): 4, ("client-000", False): 4}),
+        ("{split}/north/{name}", ("train", "test"), None, {("north", False): 4, ("north", True): 4}),
+        ("north/{split}/{name}", ("train", "test"), None, {("north", False): 4, ("north", True): 4}),
+    ],
+)
+def test_splits_are_never_clients(tmp_path, pattern, splits, clients, counts):
+    _write(
+        tmp_path,
+        *(
+            pattern.format(split=split, name=f"{label}/{at}.png")
+            for split in splits
+            for label in COLOURS
+            for at in range(2)
+        ),
+    )
+    source = ClassFolders(_task(), tmp_path, HoldOut(), clients)
+    assert _counts(source) == counts
+    assert any("valid/red" in note for note in source.notes) == ("valid" in splits)
+
+
+def test_folders_of_classes_are_divided_among_clients(folder):
+    assert _counts(ClassFolders(_task(), folder / "garden", HoldOut(0), 3)) == {
+        (f"client-00{at}", False): 2 for at in range(3)
+    }

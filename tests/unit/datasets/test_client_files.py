@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
-from edgetrain.datasets import client_files
-from edgetrain.datasets.client_files import CsvSource, HoldOut, NpzSource
+from edgetrain.datasets.client_files import HoldOut, NpzSource
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.digits import Digits
+from tests.unit.fakes.tables import table_source
 
 
 class Beats(Digits):
@@ -157,7 +157,7 @@ def table(tmp_path, text, name="a.csv"):
 
 def test_a_table(tmp_path):
     table(tmp_path, "\ufeffp, label ,q,r\n1,calm,2.5,-3e2\n4,1,5,6\n\n7,7,8,9\n")
-    (part,) = CsvSource(BEATS, tmp_path, ALL)
+    (part,) = table_source(BEATS, tmp_path, ALL)
     assert (part.client, part.held_out) == ("a", False)
     np.testing.assert_array_equal(part.x, [[1, 2.5, -300], [4, 5, 6], [7, 8, 9]])
     np.testing.assert_array_equal(part.y, [0, 1, 1])  # "7" is the name of class 1, not a class number
@@ -165,7 +165,7 @@ def test_a_table(tmp_path):
 
 def test_another_column_of_labels(tmp_path):
     table(tmp_path, "p,q,r,state\n1,2,3,calm\n4,5,6,7\n")
-    trained, held_out = CsvSource(BEATS, tmp_path, HoldOut(0.5), "state")
+    trained, held_out = table_source(BEATS, tmp_path, HoldOut(0.5), "state")
     assert {int(trained.y[0]), int(held_out.y[0])} == {0, 1}
 
 
@@ -177,42 +177,42 @@ def test_another_column_of_labels(tmp_path):
             "p,q,r\n1,2,3\n",
             "there is no column label: expected one, or another name with --label-column; found p, q, r",
         ),
-        ("p,q,label,label\n1,2,0,0\n", "line 1: 2 columns are named label: expected only one"),
+        ("p,q,label,label\n1,2,0,0\n", "a.csv: 2 columns are named label: expected only one"),
         (
             "p,q,label\n1,2,0\n",
-            "line 1: 2 input columns besides label: expected 3, as examples of task beats have this many numbers",
+            "2 input columns with numbers (p, q): expected 3, as examples of task beats have this many numbers",
         ),
-        ("p,q,r,label\n1,2,3,0\n1,2,0\n", "line 3, sample 1 has 3 cells: expected 4"),
-        ("p,q,r,label\n1,2,x,0\n", "line 2, sample 0: r is 'x': expected a number"),
-        ("p,q,r,label\n1,,3,0\n", "line 2, sample 0: q is '': expected a number"),
-        ("p,q,r,label\n1,2,3,0\n1,nan,3,0\n", "line 3, sample 1: q is 'nan': expected a number"),
-        ("p,q,r,label\n1,2,3,excited\n", "sample 0 has label 'excited': expected one of calm, 7, or 0 to 1"),
-        ("p,q,r,label\n1,2,3,2\n", "sample 0 has label '2': expected one of calm, 7, or 0 to 1"),
+        ("p,q,r,label\n1,2,3,0\n1,2,0\n", "line 3 has 3 cells: expected 4"),
+        ("p,q,r,label\n1,2,x,0\n", "line 2: r is 'x': expected a number"),
+        ("p,q,r,label\n1,,3,0\n", "line 2: q is '': expected a number"),
+        ("p,q,r,label\n1,2,3,0\n1,nan,3,0\n", "line 3: q is 'nan': expected a number"),
+        ("p,q,r,label\n1,2,3,excited\n", "line 2 has label 'excited': expected one of calm, 7, or 0 to 1"),
+        ("p,q,r,label\n1,2,3,2\n", "line 2 has label '2': expected one of calm, 7, or 0 to 1"),
         ("p,q,r,label\n1,2,3,-1\n", "has label '-1'"),
     ],
 )
 def test_bad_tables(tmp_path, text, message):
     with pytest.raises(DataFileInvalid) as caught:
-        list(CsvSource(BEATS, table(tmp_path, text), ALL))
+        list(table_source(BEATS, table(tmp_path, text), ALL))
     assert str(caught.value).startswith(str(tmp_path / "a.csv"))
     assert message in str(caught.value)
 
 
 def test_a_number_out_of_range_is_named_by_line_and_column(tmp_path):
     table(tmp_path, "p,q,r,label\n1,2,3,calm\n\n1,2,1e39,calm\n")
-    with pytest.raises(DataFileInvalid, match=r"a\.csv, line 4, sample 1: r is 1e\+39: expected a finite number"):
-        list(CsvSource(BEATS, tmp_path, ALL))
+    with pytest.raises(DataFileInvalid, match=r"a\.csv, line 4: r is '1e39': expected a number that float32 has"):
+        list(table_source(BEATS, tmp_path, ALL))
 
 
 def test_later_tables_are_put_into_the_order_of_the_first(tmp_path):
     table(tmp_path, "p,q,r,label\n1,2,3,calm\n")
     table(tmp_path, "label;Q;R;P\n7;2,5;3;1\n", "b.TSV")
-    np.testing.assert_array_equal([part.x[0] for part in CsvSource(BEATS, tmp_path, ALL)], [[1, 2, 3], [1, 2.5, 3]])
+    np.testing.assert_array_equal([part.x[0] for part in table_source(BEATS, tmp_path, ALL)], [[1, 2, 3], [1, 2.5, 3]])
     table(tmp_path, "p,q,s,label\n1,2,3,calm\n", "c.txt")
     with pytest.raises(
-        DataFileInvalid, match=r"c\.txt, line 1: the columns differ from those in .*a\.csv: expected r, found s"
+        DataFileInvalid, match=r"c\.txt: there is no column r: expected the columns of the first table; found p, q, s"
     ):
-        list(CsvSource(BEATS, tmp_path, ALL))
+        list(table_source(BEATS, tmp_path, ALL))
 
 
 def test_omissions_are_reported(tmp_path):
@@ -220,33 +220,26 @@ def test_omissions_are_reported(tmp_path):
     table(tmp_path, "p,q,r,label\n1,2,3,calm\n4,5,6,7\n5,7,9,Total\n", "b.csv")
     table(tmp_path, "Each\nlabel was given on the porch.\n", "README.txt")
     table(tmp_path, "{}", "notes.json")
-    source = CsvSource(BEATS, tmp_path, ALL)
+    source = table_source(BEATS, tmp_path, ALL)
     assert [(part.client, len(part.y)) for part in source] == [("b", 2)]
     assert source.notes == [
-        "Skipped, because the files of clients end in .csv or .tsv or .txt or .xlsx or .xls or .xlsm or .ods or .parquet: notes.json",
+        "Skipped, because the files of clients end in .csv or .tsv or .txt or .data or .xlsx or .xls or .xlsm or .ods or .parquet: "
+        "notes.json",
         "Skipped, because they are not tables: README.txt",
         "Skipped, because they have no examples: a.csv",
         "Skipped rows with totals: b.csv, line 4",
-        "Input columns, in the order of b.csv: p, q, r",
+        "Input columns: p, q, r",
     ]
-
-
-def test_sizes_are_known_before_the_first_client_is_stored(tmp_path, monkeypatch):
-    monkeypatch.setattr(client_files, "MOST_ROWS", 3)
-    table(tmp_path, "p,q,r,label\n1,2,3,calm\n")
-    table(tmp_path, "p,q,r,label\n" + "1,2,3,calm\n" * 4, "b.csv")
-    with pytest.raises(DataFileInvalid, match=r"b\.csv has too many samples: expected at most 3"):
-        next(iter(CsvSource(BEATS, tmp_path, ALL)))
 
 
 def test_tables_in_a_code_page_together_with_utf8(tmp_path):
     names = "p,größe,r,label\n"
     (tmp_path / "a.csv").write_bytes(f"{names}1,2,3,calm\n".encode())
     (tmp_path / "b.csv").write_bytes(f"{names}1,2,3,calm\n".encode("cp1252"))
-    one, other = CsvSource(BEATS, tmp_path, ALL)
+    one, other = table_source(BEATS, tmp_path, ALL)
     np.testing.assert_array_equal(one.x, other.x)
     with pytest.raises(DataFileInvalid, match=r"read as cp1252 because of --encoding, but it is also valid UTF-8"):
-        list(CsvSource(BEATS, tmp_path, ALL, "größe", "cp1252"))
+        list(table_source(BEATS, tmp_path, ALL, "größe", encoding="cp1252"))
 
 
 # --- folders
@@ -279,7 +272,7 @@ def test_copies_of_a_file_are_left_out(tmp_path):
     for name in ("a", "a (1)", "a - Kopie", "b_copy"):
         table(tmp_path, rows, f"{name}.csv")
     table(tmp_path, rows + "1,1,1,calm\n", "a (2).csv")
-    source = CsvSource(BEATS, tmp_path, ALL)
+    source = table_source(BEATS, tmp_path, ALL)
     assert [(part.client, len(part.y)) for part in source] == [("a-2", 4), ("a", 3)]
     assert source.notes[0] == "Skipped, because they are copies of other files: a (1).csv, a - Kopie.csv, b_copy.csv"
     assert "Starts with the same examples as a (2).csv; if it is a copy, they are used twice: a.csv" in source.notes
@@ -289,7 +282,7 @@ def test_all_clients_in_one_more_file_are_noticed(tmp_path):
     names, *parts = "p,q,r,label\n", "1,2,3,calm\n4,5,6,7\n7,8,9,calm\n", "3,2,1,7\n"
     for name, body in zip(("a", "b", "total"), (*parts, "".join(parts)), strict=True):
         table(tmp_path, names + body, f"{name}.csv")
-    source = CsvSource(BEATS, tmp_path, ALL)
+    source = table_source(BEATS, tmp_path, ALL)
     assert len(list(source)) == 3
     assert "Starts with the same examples as a.csv; if it is a copy, they are used twice: total.csv" in source.notes
 

@@ -3,9 +3,10 @@
 import numpy as np
 import pytest
 
-from edgetrain.datasets.client_files import CsvSource, HoldOut
+from edgetrain.datasets.client_files import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.starter import OwnTask
+from tests.unit.fakes.tables import table_source
 
 ALL = HoldOut(share=0)
 
@@ -30,7 +31,7 @@ class Mail(Prices):
 
 def read(tmp_path, text, task, column=None):
     (tmp_path / "a.csv").write_text(text)
-    source = CsvSource(task, tmp_path, ALL, column)
+    source = table_source(task, tmp_path, ALL, column)
     (part,) = source
     return part, source.notes
 
@@ -56,7 +57,13 @@ def test_a_person_called_max_is_no_total(tmp_path):
     rows = "owner,area,rooms,price\nMax,50,2,1200\nAnna,80,3,1900\nMin,20,1,700\nPaul,30,1,800\nMean,45,1.75,1150\nMax,80,3,1900\n"
     part, notes = read(tmp_path, rows, Prices())
     assert part.y.ravel().tolist() == [1200, 1900, 700, 800]
-    assert "Skipped rows with totals: a.csv, line 6, a.csv, line 7" in notes
+    assert "Skipped rows with totals: a.csv, lines 6-7" in notes
+
+
+def test_a_row_without_a_label_is_left_out_and_named(tmp_path):
+    part, notes = read(tmp_path, "area,rooms,price\n50,2,\n80,3,1\n60,2,NA\n", Prices())
+    assert part.y.tolist() == [[1]]
+    assert "Skipped rows without a label: a.csv, lines 2, 4" in notes
 
 
 def test_a_single_number_may_have_another_column(tmp_path):
@@ -79,12 +86,11 @@ def test_several_labels(tmp_path):
             Prices,
             "there is no column price: expected one, or another name with --label-column",
         ),
-        ("area,rooms,price\n50,2,cheap\n80,3,1\n", Prices, "line 2, sample 0 has price 'cheap': expected a number"),
-        ("area,rooms,price\n50,2,\n80,3,1\n", Prices, "line 2, sample 0 has price '': expected a number"),
-        ("area,price\n50,2\n", Prices, "1 input columns besides price: expected 2"),
-        ("a,b,urgent\n1,2,0\n", Mail, "expected one column named billing, which the task predicts; found a, b, urgent"),
+        ("area,rooms,price\n50,2,cheap\n80,3,1\n", Prices, "line 2: price is 'cheap': expected a number"),
+        ("area,price\n50,2\n", Prices, "1 input columns with numbers (area): expected 2"),
+        ("a,b,urgent\n1,2,0\n", Mail, "there is no column billing: expected one for each label; found a, b, urgent"),
         ("a,b,urgent,billing\n1,2,0,2\n", Mail, "sample 0: billing is 2: expected 0 or 1"),
-        ("a,b,urgent,billing\n1,2,0,no\n", Mail, "line 2, sample 0: billing is 'no': expected a number"),
+        ("a,b,urgent,billing\n1,2,0,no\n", Mail, "line 2: billing is 'no': expected a number"),
     ],
 )
 def test_what_cannot_be_learned_is_refused(tmp_path, text, task, message):

@@ -1,19 +1,24 @@
-"""Propose tasks for tables without a description."""
+"""Generate tasks for tables without a description."""
 
 import csv
+from datetime import datetime, timedelta
 
 import numpy as np
 import pytest
 
-from edgetrain.datasets.client_files import CsvSource, HoldOut
 from edgetrain.datasets.proposals import task_source
-from edgetrain.datasets.tables.survey import Spread, survey_tables
+from edgetrain.datasets.table_survey import survey_tables
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tasks import model_file
-from edgetrain.tasks.model_shapes import ModelShapes
+from edgetrain.tables import Category, Date, Number
+from edgetrain.tables.survey import Spread
 from edgetrain.tasks.registry import get_task
+from tests.unit.fakes.tables import table_source, tables_in
 
 SIZES = [[1.5, 20.0], [2.5, 40.0], [3.5, 30.0], [4.5, 70.0]]
+ROWS = 240
+DAYS = [datetime(2020, 1, 1) + timedelta(days=5 * at) for at in range(ROWS)]
+FRACTIONS = [at * 7 % 101 + 0.5 for at in range(ROWS)]
 
 
 @pytest.fixture
@@ -25,10 +30,22 @@ def folder(tmp_path):
         place.mkdir(exist_ok=True)
         for number, rows in enumerate(clients):
             with (place / f"client-{number}.csv").open("w", newline="") as opened:
-                csv.writer(opened, delimiter=separator).writerows([names, *rows])
+                csv.writer(opened, delimiter=separator).writerows([*filter(None, [names]), *rows])
         return place
 
     return write
+
+
+@pytest.fixture
+def proposal(folder):
+    """Return a function that returns the encoding of a column with these cells, or why it is left out."""
+
+    def propose(cells, name="it", **options):
+        rows = [[cell, FRACTIONS[at], "ab"[at % 2]] for at, cell in enumerate(cells)]
+        survey = survey_tables(tables_in(folder([name, "size", "label"], rows[:100], rows[100:]), **options))
+        return survey.left_out.get(name) or survey.columns.columns[0]
+
+    return propose
 
 
 def _rows(labels, numbers=SIZES):
@@ -37,88 +54,172 @@ def _rows(labels, numbers=SIZES):
 
 def test_mean_and_variance_cover_all_clients():
     rng, spread = np.random.default_rng(1), Spread()
-    clients = [rng.normal(1e6, 3.0, (size, 2)) for size in (1, 50, 7)]
+    clients = [rng.normal(1e6, 3.0, size) for size in (1, 50, 7)]
     for numbers in clients:
-        spread.add(numbers)
+        spread.add(np.append(numbers, np.nan))
     together = np.concatenate(clients)
-    assert np.allclose(spread.mean, together.mean(axis=0), rtol=1e-12)
-    assert np.allclose(spread.variance, together.var(axis=0), rtol=1e-6)
+    assert np.allclose(spread.mean, together.mean(), rtol=1e-12)
+    assert np.allclose(spread.squares / spread.count, together.var(), rtol=1e-6)
 
 
-def test_a_column_of_equal_numbers_is_not_blown_up():
+@pytest.mark.parametrize("value", [0.1, 12345.6789])
+def test_a_column_of_equal_numbers_is_not_blown_up(value):
     spread = Spread()
-    spread.add(np.full((1000, 2), 0.1) * [1, 123456.789])
-    spread.add(np.full((7, 2), 0.1) * [1, 123456.789])
-    assert spread.variance == (1.0, 1.0)
+    spread.add(np.full(1000, value))
+    spread.add(np.full(7, value))
+    assert spread.scale[1] == 1
 
 
 def test_means_have_the_digits_that_count(folder):
     rows = [[1013250.25 + at % 2, at / 1e6, "ab"[at % 2]] for at in (0, 1, 2, 5)]
-    assert "means = [1013250.75, 2e-06]" in task_source(survey_tables(folder(["pressure", "rest", "kind"], rows)))
+    source = task_source(survey_tables(tables_in(folder(["pressure", "rest", "kind"], rows))))
+    assert 'Number("pressure", mean=1013250.75, deviation=0.5)' in source
+    assert 'Number("rest", mean=2e-06, ' in source
 
 
 @pytest.mark.parametrize(
-    ("labels", "options", "found"),
+    ("labels", "learned", "found"),
     [
-        (["b", "a", "B", "a"], {}, (("a", "b"), "it has words")),
-        (["none", "a", "a", "none"], {}, (("a", "none"), "it has words")),
-        ([10, 9, 9, 10], {}, (("9", "10"), "it has 2 different whole numbers, at most 20")),
-        (["1.0", "0.0", "1.0", "0.0"], {}, (("0", "1"), "it has 2 different whole numbers, at most 20")),
-        (range(21), {}, ((), "it has 21 different whole numbers, more than 20")),
-        (range(21), {"learned": "classes"}, (tuple(map(str, range(21))), "--learn classes")),
-        ([10, 9, 9, 10], {"learned": "numbers"}, ((), "--learn numbers")),
-        ([0.5, 1, 2, 1], {}, ((), "it has fractions")),
+        (["b", "a", "B", "a"], None, (("a", "b"), "it has words")),
+        (["none", "a", "a", "none"], None, (("a", "none"), "it has words")),
+        (["poor", "average", "good"] * 2 + ["average"], None, (("average", "good", "poor"), "it has words")),
+        (["EU", "NA", "AS", ""], None, (("AS", "EU", "NA"), "it has words")),
+        (["male", "NA", "female", ""], None, (("female", "male"), "it has words")),
+        ([10, 9, 9, 10], None, (("9", "10"), "it has 2 different whole numbers, at most 20")),
+        (["1.0", "0.0", "1.0", "0.0"], None, (("0", "1"), "it has 2 different whole numbers, at most 20")),
+        (range(21), None, ((), "it has 21 different whole numbers, more than 20")),
+        (range(21), "classes", (tuple(map(str, range(21))), "--learn classes")),
+        ([10, 9, 9, 10], "numbers", ((), "--learn numbers")),
+        ([0.5, 1, 2, 1], None, ((), "it has fractions")),
     ],
 )
-def test_labels_are_classes_or_numbers_by_one_rule(folder, labels, options, found):
-    survey = survey_tables(folder(["length", "width", "kind"], _rows(labels)), "kind", **options)
+def test_labels_are_classes_or_numbers_by_one_rule(folder, labels, learned, found):
+    survey = survey_tables(tables_in(folder(["length", "width", "kind"], _rows(labels)), "kind"), learned)
     assert (survey.classes, survey.why) == found
-    assert survey.columns == ("length", "width")
+    assert survey.columns.names == ("length", "width")
 
 
 @pytest.mark.parametrize(
     ("names", "rows", "found"),
     [
         (["a", "Target", "c"], [[1, 2, 3], [2, 1, 4]], "Target"),
-        (["a", "kind", "c"], [[1, "x", 3], [2, "x", 4], [5, "y", 4], [5, "y", 4]], "kind"),
-        (["who", "kind", "c"], [["Ann", "x", 3], ["Bob", "x", 4], ["Cy", "y", 4], ["Di", "y", 4]], "kind"),
+        (["sex", "Outcome", "c"], [["f", 0, 3], ["f", 1, 4], ["m", 1, 4], ["m", 1, 4]], "Outcome"),
+        (["who", "a", "kind"], [["Ann", 3, "x"], ["Bob", 4, "x"], ["Cy", 4, "y"], ["Di", 4, "y"]], "kind"),
         (["a", "b", "price"], [[1, 2, 3], [2, 1, 4]], "price"),
+        ([], [[39, "clerk", "low"], [50, "clerk", "high"], [38, "cook", "low"], [53, "cook", "low"]], "3"),
     ],
 )
 def test_the_column_that_is_learned(folder, names, rows, found):
-    assert survey_tables(folder(names, rows, separator=";")).label == found
-
-
-def test_what_is_not_measured_is_left_out(folder):
-    rows = [[at, "2024-01-01", 20240101, at % 3 + 0.5, "note", "ab"[at % 2]] for at in range(6)]
-    found = survey_tables(folder(["", "day", "date", "size", "note", "kind"], rows, rows[:3]), "kind")
-    assert found.columns == ("size",)
-    assert found.inputs.count == 9
+    survey = survey_tables(tables_in(folder(names, rows, separator=";")))
+    assert (survey.label, survey.rows) == (found, len(rows))
 
 
 @pytest.mark.parametrize(
-    ("names", "rows", "sentence"),
+    ("cells", "found"),
     [
-        (["a", "kind"], [[1, "x"], [2, "x"]], "kind has 1 class: expected 2 to 1,000, or another"),
-        (["a", "kind"], [["x", "x"], ["y", "y"]], "there is no column of numbers except kind"),
-        (["a", "kind"], [[1, "x"], [2, ""]], "line 3, sample 1 has label '': expected a class or a number"),
-        (["a", "b"], [[1, "x"], [2, "y"]], "there is no column kind"),
+        (["S", "c", " C ", "?"] * 60, Category("it", ["c", "S"], gaps=True)),
+        (["<1H OCEAN", "20-29", "None"] * 80, Category("it", ["20-29", "<1H OCEAN", "None"])),
+        (["2", "3.0", "5more", "3"] * 60, Category("it", ["2", "3", "5more"])),
+        ([1, 3, "", "NA", "None", "#DIV/0!"] * 40, Number("it", 2.0, 1.0, gaps=True)),
+        ([f"${1000 + at % 30 * 100:,}" for at in range(ROWS)], Number("it", 2450.0, 865.5, unit="$")),
+        ([f"{at % 30} kg" for at in range(ROWS)], Number("it", 14.5, 8.655, unit="kg")),
+        ([f"{at % 24}:30" for at in range(ROWS)], Date("it", ["hour"])),
+        ([f"{day:%Y-%m-%d}" for day in DAYS[:24]] * 10, Date("it", ["weekday"])),
+        ([f"{day:%d/%m/%Y}" for day in DAYS[:80]] * 3, Date("it", ["weekday", "season"], day_first=True)),
+        ([f"{day:%d %b %Y}" for day in DAYS], Date("it", ["weekday", "season", "year"], 21.6363, 0.9484)),
+        (["2024-01-01"] * ROWS, "its dates cover less than two weeks"),
+        ([f"note {at}" for at in range(ROWS)], "it has ids or free text"),
+        ([f"town {at // 2 % 101}" for at in range(ROWS)], "it has more than 100 categories"),
+        (range(500, 500 + ROWS), "it counts the rows"),
+        ([1704189600 + 3600 * at for at in range(ROWS)], "it has dates, times or ids, such as 1704189600"),
+        ([""] * ROWS, "it is empty"),
     ],
 )
-def test_tables_from_which_nothing_can_be_learned(folder, names, rows, sentence):
-    with pytest.raises(DataFileInvalid, match=sentence):
-        survey_tables(folder(names, rows), "kind")
+def test_what_a_column_becomes(proposal, cells, found):
+    assert proposal(cells) == found
 
 
 @pytest.mark.parametrize(
-    ("labels", "answer", "kind"), [(["b", 'a "1"'] * 4, 2, "classification"), ([1.5, 2.5] * 4, 1, "regression")]
+    ("name", "is_id"), [("patient_id", True), ("PassengerId", True), ("ID", True), ("paid", False), ("acid", False)]
 )
-def test_the_proposed_file_is_a_task_that_reads_these_tables(folder, tmp_path, monkeypatch, labels, answer, kind):
-    place = folder(["length", "width", "sort of"], _rows(labels), _rows(labels[:4]))
+def test_ids_are_known_by_their_names_unless_they_are_kept(proposal, name, is_id):
+    cells = [at * 37 % 1009 for at in range(ROWS)]
+    assert (proposal(cells, name) == "it is an index or an id") == is_id
+    assert isinstance(proposal(cells, name, kept=(name,)), Number)
+
+
+@pytest.mark.parametrize(
+    ("cells", "sentence", "option", "found"),
+    [
+        (
+            [*FRACTIONS[:-1], "unknown"],
+            "line 141: it is 'unknown', and most are numbers.*--missing",
+            {"missing": ("Unknown",)},
+            Number,
+        ),
+        (
+            [f"{at % 12 + 1}/{at % 5 + 1}/2024" for at in range(ROWS)],
+            "expected --date-order day-first or",
+            {"day_first": False},
+            Date,
+        ),
+        (
+            [f"{day:%Y-%m-%d}" for day in DAYS[:-1]] + ["soon"],
+            "it is 'soon': expected a date.*--missing",
+            {"missing": ("soon",)},
+            Date,
+        ),
+    ],
+)
+def test_what_cells_do_not_show_is_asked(proposal, cells, sentence, option, found):
+    with pytest.raises(DataFileInvalid, match=sentence):
+        proposal(cells)
+    assert isinstance(proposal(cells, **option), found)
+
+
+@pytest.mark.parametrize(
+    ("names", "rows", "label", "sentence"),
+    [
+        (["a", "kind"], [[1, "x"], [2, "x"]], "kind", "kind has 1 class: expected 2 to 1,000, or another"),
+        (
+            ["a", "kind"],
+            [["x", "x"], ["y", "y"]],
+            "kind",
+            "no input column besides kind; a is left out, because it has ids",
+        ),
+        (["a", "b"], [[1, "x"], [2, "y"]], "kind", "there is no column kind"),
+        (
+            ["a", "sex", "c"],
+            [[1, "f", 3], [2, "f", 4], [5, "m", 4], [5, "m", 4]],
+            None,
+            "last column, c, or in .* sex: expected --label-column",
+        ),
+        (
+            ["town", 2019, 2020],
+            [["Bonn", 1.5, 2], ["Ulm", 2.5, 3]],
+            None,
+            "may be names or an example: expected --header or --no-header",
+        ),
+    ],
+)
+def test_tables_from_which_no_task_follows(folder, names, rows, label, sentence):
+    with pytest.raises(DataFileInvalid, match=sentence):
+        survey_tables(tables_in(folder(names, rows), label))
+
+
+@pytest.mark.parametrize(("labels", "kind"), [(["b", 'a "1"'] * 4, "classification"), ([1.5, 2.5] * 4, "regression")])
+def test_the_proposed_file_is_a_task_that_reads_these_tables(folder, tmp_path, labels, kind):
+    rows = _rows(labels, [[1.5, '"); import os #' * 10], ["", "\\"], [2.5, "two\nlines"], [2.5, "\\"]])
+    place = folder(["length", 'a """b', 'sort """of\\'], rows, rows[:4])
     file = tmp_path / "mine.py"
-    file.write_text(task_source(survey_tables(place, "sort of")))
-    monkeypatch.setattr(model_file, "shapes_of", lambda build, source: ModelShapes((2,), (answer,), "linear"))
+    file.write_text(task_source(survey_tables(tables_in(place, 'sort """of\\'))))
     task = get_task(str(file))
     assert (task.name, task.kind) == ("mine", kind)
-    parts = [*CsvSource(task, place, HoldOut())]
-    assert sum(len(part.y) for part in parts) == 12
+    first, second = table_source(task, place, HoldOut(0))
+    assert len(first.y) == 8
+    assert second.x.tolist() == [
+        [1.5, 0, 1, 0, 0],
+        [pytest.approx(2.1667), 1, 0, 1, 0],
+        [2.5, 0, 0, 0, 1],
+        [2.5, 0, 0, 1, 0],
+    ]

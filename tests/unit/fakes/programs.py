@@ -46,7 +46,7 @@ class ToyProgram:
         rng: np.random.Generator,
         *,
         deadline: float,
-        adam: None = None,
+        optimizer: None = None,
         clock: Callable[[], float],
     ) -> Outcome:
         self.calls += 1
@@ -62,6 +62,12 @@ class ToyProgram:
             weights["bias"] -= np.float32(settings.learning_rate) * gradient.sum(0)
         weights["bias"] += np.float32(self.noise)
         return Outcome(weights, loss, settings.epochs, stopped=False)
+
+    def counted(self, x: Any) -> None:
+        """It masks nothing."""
+
+    def measure(self, *arguments: Any) -> dict[str, float]:
+        return {}
 
     def infer(self, weights: Mapping[str, np.ndarray], x: np.ndarray) -> np.ndarray:
         return x @ weights["kernel"] + weights["bias"]
@@ -95,6 +101,12 @@ class CentredProgram(ToyProgram):
         ((rows, learning_rate),) = planned
         assert learning_rate == 0
         return Outcome({**base, "mean": self._collected(base, x[rows])}, 0.0, 1, stopped=False)
+
+    def counted(self, x: Any) -> None:
+        """It masks nothing."""
+
+    def measure(self, *arguments: Any) -> dict[str, float]:
+        return {}
 
     def infer(self, weights: Mapping[str, np.ndarray], x: np.ndarray) -> np.ndarray:
         return super().infer(weights, x - weights["mean"])

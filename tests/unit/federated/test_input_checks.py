@@ -34,7 +34,7 @@ def test_a_number_in_quotes_is_refused():
 @pytest.mark.parametrize(
     ("given", "meant"),
     [
-        ({"client": {"lr": 0.1}}, "client.lr is not a field of client (did you mean client.learning_rate?): expected one of epochs,"),
+        ({"client": {"lr": 0.1}}, "client.lr is not a field of client (did you mean client.learning_rate?): expected one of momentum,"),
         ({"client": {"schedule": {"gama": 1}}}, "client.schedule (did you mean client.schedule.gamma?): expected one of name, final,"),
         ({"task": " digits "}, "task is ' digits ': expected 1 to 64 of A-Z a-z 0-9 - _"),
         ({"cohort": {"lamda": 1}}, "cohort.lamda is not a field of cohort (did you mean cohort.lambda?): expected one of lambda, device"),

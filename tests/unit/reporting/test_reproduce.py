@@ -24,7 +24,7 @@ def typed(command: str) -> RunInput:
     assert words[:2] == ["edgetrain", "federate"]
     context = typer.main.get_command(app).make_context("federate", words[2:], resilient_parsing=False)
     given = context.params
-    options = {name: given[name] for name in OPTIONS}
+    options = {name: given[name] for name in OPTIONS if given[name] is not False}
     assert not document or str(given["input_file"]) == "-"
     return RunInput.model_validate(
         compose(given["task"], options, json.loads(shlex.split(document)[0]) if document else None).input
@@ -41,6 +41,8 @@ def typed(command: str) -> RunInput:
         {"task": "digits", "run_id": "a", "client": {"full_batch": True, "schedule": {"name": "cosine", "final": 0.1}}},
         {"task": "digits", "run_id": "a", "updates_per_tile": 3, "round_timeout_seconds": 5, "evaluation_clients": 9},
         {"task": "digits", "run_id": "a", "norm_statistics": "local"},
+        {"task": "digits", "run_id": "a", "client": {"momentum": 0.9, "nesterov": True, "weight_decay": 0.1}},
+        {"task": "digits", "run_id": "a", "client": {"nesterov": False, "beta_1": 0.5}},
     ],
 )
 def test_the_command_is_the_run(document) -> None:

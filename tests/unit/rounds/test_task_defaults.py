@@ -11,7 +11,7 @@ from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated import weights
 from edgetrain.federated.input_checks import parse_input
 from edgetrain.reporting.reproduce import federate_command
-from edgetrain.runtime.steps import Adam
+from edgetrain.runtime.optimizers import Adam
 from tests.unit.fakes.programs import SPEC
 from tests.unit.rounds.conftest import RUN, put_program
 

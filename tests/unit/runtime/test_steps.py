@@ -6,7 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edgetrain.contracts import ClientSettings
-from edgetrain.runtime.steps import Adam, add_proximal, batches, clip
+from edgetrain.runtime.optimizers import Adam
+from edgetrain.runtime.steps import add_proximal, batches, clip
 from edgetrain.tasks.compiler import variables
 from tests.unit.runtime.test_training import RATE, train
 from tests.unit.tasks.networks import BATCH, tensorflow_step

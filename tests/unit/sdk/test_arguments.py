@@ -82,7 +82,7 @@ def test_columns_keep_the_order_of_the_earlier_data():
         ({"data": HALVES, "clients": 3}, "clients= cannot be combined with data that are divided"),
         ({"data": HALVES, "test": X}, "test is ndarray: expected (x, y)"),
         ({"data": None, "test": (X, Y)}, "which have their own test set"),
-        ({"data": "nowhere"}, "data is nowhere, which is not a folder"),
+        ({"data": "nowhere"}, "data is nowhere, which is not a table or a folder"),
         ({"data": {"a": TABLE}, "label_column": "kind"}, "client a has no column 'kind': expected label_column="),
         ({"data": {"a": TABLE, "b": TABLE.drop(columns="p3")}}, "client b has the columns"),
         ({"data": {"a": TABLE.assign(p0="x")}}, "column 'p0' has the type"),

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import DataIndex, TensorSpec
-from edgetrain.datasets.client_files import CsvSource, HoldOut
+from edgetrain.datasets.client_files import HoldOut
 from edgetrain.federated import weights
 from edgetrain.sdk import encoding
 from edgetrain.sdk.client_data import import_clients
@@ -20,6 +20,7 @@ from edgetrain.tasks.base import Task
 from edgetrain.tasks.detection import Detection
 from edgetrain.tasks.starter import OwnTask
 from tests.unit.fakes.federation import memory_federation
+from tests.unit.fakes.tables import table_source
 
 LABELS = ("low", "middle", "high")
 
@@ -45,7 +46,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 def imported(federation: Federation, folder: Path, of: Task) -> DataIndex:
-    return import_clients(federation, of, CsvSource(of, folder, HoldOut(share=0.2)))
+    return import_clients(federation, of, table_source(of, folder, HoldOut(share=0.2)))
 
 
 def test_columns_keep_their_order_from_import_to_import(federation: Federation, folder: Path) -> None:
@@ -55,7 +56,7 @@ def test_columns_keep_their_order_from_import_to_import(federation: Federation, 
     (folder / "again.csv").write_text("d,label,c,b,a\n" + "4,low,3,2,1\n" * 5)
     more = imported(federation, folder, task())
     assert more.columns == first.columns
-    assert "Input columns, in the order of the data before: a, b, c, d" in more.notes
+    assert "Input columns: a, b, c, d" in more.notes
     assert weights.decode(federation.data.get(more.clients[0].key))["x"].tolist() == [[1, 2, 3, 4]] * 4
     assert imported(federation, folder, task()) == more
     elsewhere = imported(memory_federation(), folder, task())

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from edgetrain.contracts import DataIndex, TaskSpec
-from edgetrain.datasets.client_files import CsvSource, HoldOut
+from edgetrain.datasets.client_files import HoldOut
 from edgetrain.errors import DataFileInvalid, LayerNotSupported, UsageError
 from edgetrain.sdk.data import Split
 from edgetrain.sdk.documents import ImportDocument
@@ -16,6 +16,7 @@ from edgetrain.sdk.importing import import_task
 from edgetrain.stores.current_task import read_index, read_program
 from edgetrain.tasks.base import Task
 from tests.unit.fakes.federation import memory_federation
+from tests.unit.fakes.tables import table_source
 from tests.unit.fakes.tasks import LABELS, REFUSED, edited, replace_builds, write_tables
 
 AFTER = (*LABELS, "huge")
@@ -37,7 +38,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 def run_import(federation: Federation, folder: Path, of: Task, **more: Any) -> ImportDocument:
-    return import_task(federation, of, CsvSource(of, folder, HoldOut()), progress=lambda _: None, **more)
+    return import_task(federation, of, table_source(of, folder, HoldOut()), progress=lambda _: None, **more)
 
 
 def current(federation: Federation) -> tuple[DataIndex, TaskSpec]:

@@ -8,9 +8,10 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, DatasetPointer
+from edgetrain.datasets.owners import numbered
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.sdk.data import Split, client_id, import_data, split_bodies
+from edgetrain.sdk.data import Split, import_data, split_bodies
 from edgetrain.sdk.programs import current_program, upload_program
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.digits import Digits
@@ -71,7 +72,7 @@ def test_an_altered_data_set_is_refused(federation):
 
 
 def test_clients_are_named_in_order():
-    assert [client_id(number) for number in (0, 19, 9999)] == ["client-000", "client-019", "client-9999"]
+    assert [numbered(number) for number in (0, 19, 9999)] == ["client-000", "client-019", "client-9999"]
 
 
 def test_a_split_that_cannot_be():

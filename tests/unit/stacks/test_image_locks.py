@@ -20,9 +20,13 @@ TRAINING = (
     *("edgetrain/*.py", "edgetrain/federated/**/*.py", "edgetrain/tasks/**/*.py", "edgetrain/runtime/**/*.py"),
     *("edgetrain/detection/**/*.py", "training_jobs/*.py"),
 )
-#: They compute epsilon and masks, which central training has no use for.
+#: They compute epsilon and masks, or write ONNX, which central training has no use for.
 FEDERATED = ROOT / "edgetrain" / "federated"
-NOT_CENTRAL = {FEDERATED / "privacy" / "accounting.py", *(FEDERATED / "masking").glob("*.py")}
+NOT_CENTRAL = {
+    FEDERATED / "privacy" / "accounting.py",
+    *(FEDERATED / "masking").glob("*.py"),
+    ROOT / "edgetrain" / "tasks" / "onnx_files.py",
+}
 
 
 def imported(patterns: tuple[str, ...]) -> Iterator[tuple[str, str]]:

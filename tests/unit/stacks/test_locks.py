@@ -99,8 +99,8 @@ def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
     core = names(sorted(installed_on("aarch64", PROJECT["dependencies"])))
     programs = {"ai-edge-litert", "boto3", "numpy", "pillow", "pydantic", "rich", "safetensors", "typer"}
     # urllib3 is a dependency of boto3, and `edgetrain detect` and devices use it directly. cryptography verifies the publisher's
-    # signatures, PyJWT writes a device's tokens, and tqdm draws the Python API's progress bars.
-    assert core == programs | {"urllib3", "cryptography", "pyjwt", "tqdm"}
+    # signatures, PyJWT writes a device's tokens, dateutil reads dates in tables, and tqdm draws the Python API's progress bars.
+    assert core == programs | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tqdm"}
 
 
 def test_a_device_on_x86_64_can_install_the_same_packages_as_a_raspberry_pi() -> None:

@@ -1,6 +1,8 @@
 """A folder that replaces a bucket."""
 
+import errno
 import hashlib
+import io
 
 import pytest
 
@@ -54,3 +56,19 @@ def test_ranges_and_keys(store):
     assert list(store.keys("")) == ["data/c", "runs/b"]
     with pytest.raises(ObjectNotFound):
         store.get("runs/a/x")
+
+
+def test_a_write_that_is_cut_short_continues_or_names_the_cause(tmp_path):
+    class Disk(io.BytesIO):
+        def write(self, piece):
+            if self.tell() >= 6:
+                raise OSError(errno.ENOSPC, "No space left on device")
+            return super().write(piece[:2])
+
+    writer = FolderStore(tmp_path).writer("a")
+    writer._file.close()
+    writer._file = Disk()
+    writer.write(b"whole")
+    assert writer._file.getvalue() == b"whole"
+    with pytest.raises(OSError, match=r"cannot be written: No space left on device: '.*/a'"):
+        writer.write(b"more")

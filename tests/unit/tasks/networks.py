@@ -374,7 +374,7 @@ def converted(model: Any, spec: TaskSpec, network: Differentiated | None) -> byt
     `test_bytes.py` and `lowering/test_partitions.py` check programs from the real build.
     """
     if network is not None:
-        return exporting.export_program(model, spec, network=network)
+        return exporting.export_program(model, spec)
     bounds = [signatures.PROJECT] if spec.constrained else []
     every = (signatures.GRADIENTS, signatures.TRAIN, signatures.INFER, *bounds)
     return converting.program_of(exporting.signatures_of(model, spec, every))

@@ -19,6 +19,8 @@ from edgetrain.runtime.program import TrainingProgram
 from edgetrain.support.installation import extra_command
 from edgetrain.tasks.compiler import building, built_programs, exporting, templates
 from edgetrain.tasks.compiler.building import BuiltProgram, build_program, default_cache, load_or_build
+from edgetrain.tasks.compiler.checking import check_program
+from edgetrain.tasks.compiler.reference import Reference
 from edgetrain.tasks.registry import get_task
 from edgetrain.tasks.starter import OwnTask
 from tests.unit.tasks.test_centres import detector
@@ -150,8 +152,8 @@ def test_an_unknown_model_is_the_users_mistake(function):
 
 
 def test_without_tensorflow_the_message_says_what_to_install(monkeypatch):
-    monkeypatch.setitem(sys.modules, "edgetrain.tasks.compiler.exporting", None)
-    monkeypatch.delattr("edgetrain.tasks.compiler.exporting", raising=False)
+    monkeypatch.setitem(sys.modules, "edgetrain.tasks.compiler.preparing", None)
+    monkeypatch.delattr("edgetrain.tasks.compiler.preparing", raising=False)
     with pytest.raises(ExtraMissing, match=re.escape(extra_command("tasks"))):
         build_program(DIGITS)
 
@@ -171,8 +173,10 @@ def test_a_conversion_that_loses_something_is_seen(digits_program, monkeypatch, 
             return loss
 
         monkeypatch.setattr(TrainingProgram, "_step", without_one)
-    with pytest.raises(ProgramInvalid, match=r"dense1/kernel|logits"):
-        exporting.check_program(digits_program.files[keys.PROGRAM_FILE], model, digits_program.spec)
+    with pytest.raises(ProgramInvalid, match=r"dense1/kernel|the output"):
+        check_program(
+            digits_program.files[keys.PROGRAM_FILE], digits_program.spec, Reference(model, digits_program.spec)
+        )
 
 
 # --- TensorFlow's messages ------------------------------------------------------------------------------------
@@ -269,6 +273,10 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     without_effect = {"contracts", "errors", "support.installation", "keys", "limits", "support.user_cache"}
     without_effect |= {"runtime.engines", "runtime.examples", "runtime.program", "federated.input_sentences"}
     without_effect |= {"text.source_lines", "tasks.compiler.built_programs", "tasks.own", "tasks.silence"}
+    # These check a program against Keras, or compute the key itself.
+    without_effect |= {"tasks.compiler.checking", "tasks.compiler.reference", "tasks.compiler.fingerprints"}
+    # These read a user's settings, whose results are in the model's fingerprint.
+    without_effect |= {"tables", "text.classes", "runtime.weighting"}
     # These find and pack the pretrained detector, whose checksum is in tasks/objects.py.
     without_effect |= {"deployment.files", "deployment.npm", "support.archives"}
     root = Path(built_programs.edgetrain.__file__).parent
@@ -277,13 +285,6 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     graph = grimp.build_graph("edgetrain", exclude_type_checking_imports=True, cache_dir=None)
     imported = {module for source in sources for module in graph.find_modules_directly_imported_by(source)}
     assert {module.removeprefix("edgetrain.") for module in imported - sources} - without_effect == set()
-
-
-def test_a_task_without_a_source_file_is_built_every_time(builds, tmp_path, monkeypatch):
-    monkeypatch.setattr(built_programs.inspect, "getfile", lambda kind: "<notebook>")
-    load_or_build(DIGITS, cache=tmp_path)
-    load_or_build(DIGITS, cache=tmp_path)
-    assert (builds, list(tmp_path.iterdir())) == (["cnn", "cnn"], [])
 
 
 def test_the_cache_is_in_the_users_cache_folder(monkeypatch, tmp_path):

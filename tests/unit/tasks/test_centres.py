@@ -11,8 +11,10 @@ from edgetrain.contracts import ClientSettings, TaskSpec, TensorSpec
 from edgetrain.detection.centres import OBJECT_SIZE
 from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler import exporting, variables
+from edgetrain.tasks.compiler.checking import check_program
 from edgetrain.tasks.compiler.losses import centres
 from edgetrain.tasks.compiler.lowering.centres import targets_of
+from edgetrain.tasks.compiler.reference import Reference
 from tests.unit.tasks.networks import Exported, conv, partitions
 
 BATCH, MOST, CLASSES, CELLS = 4, 3, 3, 4
@@ -163,4 +165,4 @@ def test_the_program_is_checked_against_keras():
     program = detector()
     with_adam = program.spec.model_copy(update={"client": ClientSettings(optimizer="adam", clip_norm=0.1)})
     for spec in (program.spec, with_adam):  # compare gradients, independently of the clients' optimiser
-        exporting.check_program(program.program, program.model, spec)
+        check_program(program.program, spec, Reference(program.model, spec))

@@ -8,16 +8,17 @@ from onnxruntime import InferenceSession
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.federated.weights import decode
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.tasks import keras_files
+from edgetrain.tasks import onnx_files
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.digits import Digits
-from edgetrain.tasks.keras_files import keras_model, save_keras, save_onnx
+from edgetrain.tasks.keras_files import keras_model, save_keras
+from edgetrain.tasks.onnx_files import save_onnx
 
 
 def test_keras_answers_as_the_version_does(tmp_path):
     built = load_or_build(Digits())
     weights = {name: array + 0.01 for name, array in decode(built.files["weights.safetensors"]).items()}
-    save_keras(Digits(), built.spec, weights, tmp_path / "model.keras")
+    save_keras(Digits(), built.spec, weights, None, tmp_path / "model.keras")
     x = np.random.default_rng(1).random((7, *built.spec.x.shape), np.float32)
     program = TrainingProgram(built.files["program.tflite"], built.spec)
     answers = keras.models.load_model(tmp_path / "model.keras").predict(x, verbose=0)
@@ -27,23 +28,23 @@ def test_keras_answers_as_the_version_does(tmp_path):
 def test_an_onnx_runtime_answers_as_keras_does(tmp_path):
     built = load_or_build(Digits())
     weights = {name: array + 0.01 for name, array in decode(built.files["weights.safetensors"]).items()}
-    save_onnx(Digits(), built.spec, weights, tmp_path / "model.onnx")
+    save_onnx(Digits(), built.spec, weights, None, tmp_path / "model.onnx")
     x = np.random.default_rng(1).random((7, *built.spec.x.shape), np.float32)
     (answers,) = InferenceSession(tmp_path / "model.onnx").run(None, {"input": x})
     np.testing.assert_allclose(answers, keras_model(Digits(), built.spec, weights)(x), atol=1e-5)
 
 
 def test_without_a_converter_the_message_names_the_command_for_it(tmp_path, monkeypatch):
-    monkeypatch.setattr(keras_files, "CONVERTERS", ("onnx", "no_such_converter"))
+    monkeypatch.setattr(onnx_files, "CONVERTERS", ("onnx", "no_such_converter"))
     with pytest.raises(
         ExtraMissing, match=r"exporting to ONNX needs no_such_converter, which is not installed: .*install"
     ):
-        save_onnx(Digits(), load_or_build(Digits()).spec, {}, tmp_path / "model.onnx")
+        save_onnx(Digits(), load_or_build(Digits()).spec, {}, None, tmp_path / "model.onnx")
 
 
 def test_a_model_that_has_changed_since_is_refused(tmp_path):
     spec = load_or_build(Digits()).spec
     with pytest.raises(UsageError, match="no longer has the model 'resnet': expected one of"):
-        save_keras(Digits(), spec.model_copy(update={"model": "resnet"}), {}, tmp_path / "model.keras")
+        save_keras(Digits(), spec.model_copy(update={"model": "resnet"}), {}, None, tmp_path / "model.keras")
     with pytest.raises(UsageError, match="has changed since the version was trained"):
-        save_keras(Digits(), spec.model_copy(update={"weights": spec.weights[1:]}), {}, tmp_path / "model.keras")
+        save_keras(Digits(), spec.model_copy(update={"weights": spec.weights[1:]}), {}, None, tmp_path / "model.keras")

@@ -4,7 +4,6 @@ import numpy as np
 import pytest
 
 from edgetrain.errors import TaskInvalid, UsageError
-from edgetrain.tasks import model_shapes
 from edgetrain.tasks.calls import load_examples
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
@@ -82,7 +81,7 @@ def test_the_output_determines_the_kind_of_task(task_of, layer, more, learned):
 
 def test_a_compiled_model_brings_its_loss(task_of):
     task = task_of(VARIABLE + '\nmodel.compile("adam", "mse")\n')
-    assert (task.kind, task.loss) == ("regression", "mse")
+    assert (task.kind, task.loss) == ("regression", "mean_squared_error")
 
 
 TWO_OUTPUTS = """
@@ -101,20 +100,17 @@ def test_several_outputs_are_numbers_in_a_row(task_of):
 
 
 @pytest.mark.parametrize(
-    ("more", "learned"),
+    ("losses", "kind", "wanted"),
     [
-        ('model.compile("sgd", ["mae", "mae"])', ("regression", "mae")),
-        ('model.compile("sgd", {"rent": "bce", "place": "bce"})', ("multilabel", "bce")),
+        ('"mae"', "regression", 1 + 2.5),
+        ('["mse", "mae"]', "regression", 1 + 2.5),
+        ('{"place": "mse"}', "regression", 6.5),
+        ('"hinge"', "multilabel", 2),
     ],
 )
-def test_several_outputs_have_one_loss(task_of, more, learned):
-    task = task_of(TWO_OUTPUTS + more)
-    assert (task.kind, task.loss) == learned
-
-
-def test_several_outputs_with_a_loss_for_each_are_refused(task_of):
-    with pytest.raises(TaskInvalid, match=r"compiled with the losses \['mse', 'mae'\]: expected one for all outputs"):
-        task_of(TWO_OUTPUTS + 'model.compile("sgd", ["mse", "mae"])')
+def test_the_loss_of_several_outputs_is_the_sum_of_theirs(task_of, losses, kind, wanted):
+    task = task_of(TWO_OUTPUTS + f'model.compile("sgd", {losses})')
+    assert (task.kind, float(task.loss(np.float32([[1, 2, 3]]), np.zeros((1, 3), np.float32))[0])) == (kind, wanted)
 
 
 def test_each_step_can_have_a_class(task_of):
@@ -128,12 +124,12 @@ def test_numbers_that_travel_are_counted(task_of):
     assert (shapes.sent, shapes.frozen) == (4 * 5 + 5 * 3 + 3, 4 * 5 + 5)
 
 
-def test_shapes_are_found_once(task_of, monkeypatch):
-    task_of(FUNCTION)
-    monkeypatch.setattr(model_shapes, "_shapes", None)
-    assert task_of(FUNCTION, "other.py").x.shape == (4,)
-    with pytest.raises(TaskInvalid, match="NoneType"):
-        task_of(FUNCTION + "\n")
+def test_a_model_is_built_from_what_the_file_reads_now(task_of, tmp_path):
+    for width in (4, 6):
+        np.save(tmp_path / "size.npy", width)
+        assert task_of(
+            "import numpy as np\n" + FUNCTION.replace("(4,)", f"(int(np.load('{tmp_path}/size.npy')),)")
+        ).x.shape == (width,)
 
 
 @pytest.mark.parametrize(

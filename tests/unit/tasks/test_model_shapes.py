@@ -13,7 +13,7 @@ def over(*shapes):
 
 
 def test_an_example_has_the_parts_of_all_inputs():
-    assert model_shapes._shapes(over((4, 3), (4, 1), (4, 2))).example == (4, 6)
+    assert model_shapes.shapes_of(over((4, 3), (4, 1), (4, 2))).example == (4, 6)
 
 
 @pytest.mark.parametrize(
@@ -24,4 +24,4 @@ def test_an_example_has_the_parts_of_all_inputs():
 )
 def test_what_is_no_example_is_refused(model, sentence):
     with pytest.raises(TaskInvalid, match=sentence):
-        model_shapes._shapes(model)
+        model_shapes.shapes_of(model)

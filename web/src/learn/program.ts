@@ -28,6 +28,8 @@ export interface ProgramSpec {
    * without frozen layers.
    */
   readonly features: readonly number[] | null;
+  /** The weight of each class in the loss; null if steps take no weights. */
+  readonly classWeight: readonly number[] | "balanced" | null;
 }
 
 /** The input of steps: the examples or their features, of `shape` each, one after the other. */
@@ -39,7 +41,7 @@ interface Inputs {
 /** Check and convert `task.json`. Throws `Unexpected` if it is invalid, or if the task does not learn classes. */
 export function parseProgramSpec(value: unknown): ProgramSpec {
   const spec = fields(value, "task.json");
-  if (spec["format"] !== 1 || spec["loss"] !== LOSS) {
+  if (spec["format"] !== 1 || spec["loss"] !== LOSS || spec["masked"] === true) {
     throw new Unexpected(`format ${spec["format"]} with loss ${spec["loss"]}`);
   }
   const tensor = (entry: unknown) => {
@@ -47,6 +49,8 @@ export function parseProgramSpec(value: unknown): ProgramSpec {
     return { name: text(name, "name"), shape: list(shape, "shape").map((extent) => number(extent, "shape")) };
   };
   const { shape } = tensor(spec["x"]);
+  const given = spec["class_weight"] ?? [];
+  const weights = given === "balanced" ? given : list(given, "class_weight").map((one) => number(one, "class_weight"));
   return {
     batch: number(spec["program_batch"], "program_batch"),
     size: sizeOf(shape),
@@ -58,14 +62,23 @@ export function parseProgramSpec(value: unknown): ProgramSpec {
     constrained: list(spec["constrained"] ?? [], "constrained").map((name) => text(name, "constrained")),
     noise: number(spec["noise"] ?? 0, "noise"),
     features: spec["features"] === undefined ? null : tensor(spec["features"]).shape,
+    classWeight: spec["weighted"] === true ? weights : null,
   };
 }
 
 const sizeOf = (shape: readonly number[]): number => shape.reduce((product, extent) => product * extent, 1);
 
+/** Return weights for the classes that are inverse to their frequency in the labels. */
+function balanced(labels: Examples["y"], classes: number): number[] {
+  const counts = Array.from({ length: classes }, (_, own) => labels.filter((label) => label === own).length);
+  const present = counts.filter((count) => count > 0).length;
+  return counts.map((count) => labels.length / Math.max(present * count, 1));
+}
+
 /** A training program, with the examples on which it trains. */
 export class Program implements Gradients {
   #inputs: Inputs;
+  readonly #classWeight: readonly number[] | null;
 
   private constructor(
     private readonly model: CompiledModel,
@@ -73,6 +86,7 @@ export class Program implements Gradients {
     private readonly examples: Examples,
   ) {
     this.#inputs = { x: examples.x, shape: spec.shape };
+    this.#classWeight = spec.classWeight === "balanced" ? balanced(examples.y, spec.classes) : spec.classWeight;
   }
 
   /** Load a program. LiteRT has to be loaded already. */
@@ -99,11 +113,18 @@ export class Program implements Gradients {
     const { batch, target, noise, weights: tensors } = this.spec;
     const labels = new Float32Array(batch);
     labels.set(Float32Array.from(rows, (row) => this.examples.y[row] as number));
+    const byClass = this.#classWeight;
     const inputs = {
       x: this.#rows(rows, batch),
       [target]: new Tensor(labels, [batch]),
       mask: new Tensor(new Float32Array(batch).fill(1, 0, rows.length), [batch]),
       learning_rate: new Tensor(Float32Array.of(scale), []),
+      ...(byClass !== null && {
+        sample_weight: new Tensor(
+          labels.map((label) => byClass[label] ?? 1),
+          [batch],
+        ),
+      }),
       ...(noise > 0 && { noise: new Tensor(draws.uniform(noise), [noise]) }),
     };
     return this.#run("gradients", inputs, weights, (named) => ({

@@ -1,6 +1,7 @@
 /** Trains a client in batches, like `edgetrain/runtime/steps.py` and `program.py`, which have the equations. */
 
 import type { Draws } from "./draws";
+import { Adam, type Optimizer, ofOptimizer, optimizerOf } from "./optimizers";
 import type { Settings } from "./ticket";
 
 /** The second moments with which a client begins round `round`: the root for each learned tensor. */
@@ -47,10 +48,6 @@ export interface Outcome {
 /** The loss became NaN or infinite. */
 export class Diverged extends Error {}
 
-const BETA_1 = 0.9;
-const BETA_2 = 0.999;
-const EPSILON = Math.fround(1e-8);
-
 /** Train the weights `base` on at least one example. Calls `onStep` after each step. Throws `Diverged`. */
 export async function train(
   program: Gradients,
@@ -62,14 +59,16 @@ export async function train(
   moments?: Moments,
 ): Promise<Outcome> {
   const weights = base.map((tensor) => tensor.slice());
-  const adam = settings.optimizer === "adam" ? new Adam(base.filter((_, index) => program.isLearned(index))) : null;
+  const learned = base.filter((_, index) => program.isLearned(index));
+  const optimizer = optimizerOf(learned, settings);
+  const adam = optimizer instanceof Adam ? optimizer : null;
   const steps = stepsOf(examples, settings);
   if (moments !== undefined) {
     adam?.continueFrom(moments.roots, (moments.round - 1) * steps);
   }
   let [step, sum, seen] = [0, 0, 0];
   for (const rows of batches(examples, settings, draws)) {
-    const loss = await takeStep(program, weights, base, rows, settings, adam, draws);
+    const loss = await takeStep(program, weights, base, rows, settings, optimizer, draws);
     step += 1;
     if (!Number.isFinite(loss)) {
       throw new Diverged(`the loss became ${loss} in step ${step}`);
@@ -110,10 +109,10 @@ async function takeStep(
   base: readonly Float32Array[],
   rows: Int32Array,
   settings: Settings,
-  adam: Adam | null,
+  optimizer: Optimizer | null,
   draws: Draws,
 ): Promise<number> {
-  const scale = adam === null ? settings.learning_rate : 1;
+  const scale = optimizer === null ? settings.learning_rate : 1;
   const sums = weights.map((tensor) => new Float32Array(tensor.length));
   let loss = 0;
   for (let begin = 0; begin < rows.length; begin += program.batch) {
@@ -137,7 +136,11 @@ async function takeStep(
   if (settings.clip_norm !== null) {
     clip(learned, scale * settings.clip_norm);
   }
-  adam?.toSteps(learned, settings.learning_rate);
+  optimizer?.toSteps(learned, settings.learning_rate);
+  const decay = Math.fround(ofOptimizer(settings).weight_decay * settings.learning_rate);
+  for (const tensor of weights.filter((_, index) => decay > 0 && program.isLearned(index))) {
+    add(tensor, tensor, -decay);
+  }
   for (const [index, sum] of sums.entries()) {
     subtract(weights[index] as Float32Array, sum);
   }
@@ -182,55 +185,6 @@ function clip(sums: readonly Float32Array[], longest: number): void {
     for (const sum of sums) {
       for (let index = 0; index < sum.length; index++) {
         sum[index] = (sum[index] as number) * factor;
-      }
-    }
-  }
-}
-
-class Adam {
-  readonly #moments: readonly { readonly first: Float32Array; readonly second: Float32Array }[];
-  #steps = 0;
-  #earlier = 0;
-
-  constructor(weights: readonly Float32Array[]) {
-    this.#moments = weights.map(({ length }) => ({
-      first: new Float32Array(length),
-      second: new Float32Array(length),
-    }));
-  }
-
-  /** Begin with second moments that count as the mean of `earlier` steps. */
-  continueFrom(roots: readonly Float32Array[], earlier: number): void {
-    this.#earlier = earlier;
-    const correction = this.#correction();
-    for (const [tensor, { second }] of this.#moments.entries()) {
-      second.set((roots[tensor] as Float32Array).map((root) => root * root * correction));
-    }
-  }
-
-  /** Return the root of each tensor's bias-corrected second moment. */
-  roots(): Float32Array[] {
-    const correction = this.#correction();
-    return this.#moments.map(({ second }) => second.map((square) => Math.sqrt(square / correction)));
-  }
-
-  #correction(): number {
-    return 1 - BETA_2 ** (this.#earlier + this.#steps);
-  }
-
-  /** Replace gradients by Adam's steps, in place. */
-  toSteps(gradients: readonly Float32Array[], learningRate: number): void {
-    this.#steps += 1;
-    const rate = Math.fround((learningRate * Math.sqrt(this.#correction())) / (1 - BETA_1 ** this.#steps));
-    const [one, two] = [Math.fround(1 - BETA_1), Math.fround(1 - BETA_2)];
-    for (const [tensor, { first, second }] of this.#moments.entries()) {
-      const step = gradients[tensor] as Float32Array;
-      for (let index = 0; index < step.length; index++) {
-        const gradient = step[index] as number;
-        const [mean, square] = [first[index] as number, second[index] as number];
-        first[index] = mean + one * (gradient - mean);
-        second[index] = square + two * (gradient * gradient - square);
-        step[index] = ((first[index] as number) / (Math.sqrt(second[index] as number) + EPSILON)) * rate;
       }
     }
   }

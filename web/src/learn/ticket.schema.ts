@@ -47,6 +47,66 @@ export const TICKET = {
     "clip_norm"
    ],
    "properties": {
+    "momentum": {
+     "anyOf": [
+      {
+       "type": "number"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "nesterov": {
+     "anyOf": [
+      {
+       "type": "boolean"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "weight_decay": {
+     "anyOf": [
+      {
+       "type": "number"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "beta_1": {
+     "anyOf": [
+      {
+       "type": "number"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "beta_2": {
+     "anyOf": [
+      {
+       "type": "number"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
+    "optimizer_epsilon": {
+     "anyOf": [
+      {
+       "type": "number"
+      },
+      {
+       "type": "null"
+      }
+     ]
+    },
     "epochs": {
      "type": "integer"
     },
@@ -73,7 +133,9 @@ export const TICKET = {
      "type": "string",
      "enum": [
       "sgd",
-      "adam"
+      "adam",
+      "adamw",
+      "rmsprop"
      ]
     },
     "learning_rate": {

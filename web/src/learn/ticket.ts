@@ -10,7 +10,10 @@ export type Settings = Ticket["settings"];
 export type NumberFormat = Ticket["number_format"];
 
 /** The features of this page (docs/protocol.md). The service gives it no ticket that requires another one. */
-export const FEATURES: readonly string[] = ["int8", "local_statistics", "masks", "privacy", "shared_moments"];
+export const FEATURES: readonly string[] = [
+  ...["int8", "local_statistics", "masks", "privacy", "shared_moments"],
+  ...["adamw", "beta_1", "beta_2", "momentum", "nesterov", "optimizer_epsilon", "rmsprop", "weight_decay"],
+];
 
 /** Check a ticket. Throws a `Failure` if it requires an unknown feature, or `Unexpected`, which names the invalid field. */
 export function parseTicket(value: unknown): Ticket {

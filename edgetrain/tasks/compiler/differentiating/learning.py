@@ -9,9 +9,26 @@ from edgetrain.tasks.compiler.lowering.losses import FAST_LOSSES, TARGETS, Centr
 
 
 def loss_and_derivative(
-    name: str, keras_loss: KerasLoss, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor
+    name: str,
+    keras_loss: KerasLoss,
+    answer: Tensor,
+    y: Tensor,
+    mask: Tensor,
+    learning_rate: Tensor,
+    factors: Tensor | None = None,
 ) -> tuple[Tensor, Tensor, Tensor]:
-    """Return the output in rows, the masked mean of the loss, and learning_rate * its derivative with respect to these rows."""
+    """Return the output in rows, the masked mean of the loss, and learning_rate * its derivative with respect to these rows.
+
+    `factors` [batch, *steps] are the weights of the labels, and 0 for the batch's padding.
+    """
+    if factors is not None and name in FAST_LOSSES:
+        rows = tf.reshape(answer, [factors.shape.num_elements(), -1])
+        weights = tf.reshape(factors, [-1])
+        # A fast loss divides by the sum of its mask, and Keras by the number of labels.
+        labels = tf.maximum(tf.reduce_sum(mask), 1.0) * (weights.shape[0] // mask.shape[0])
+        share = tf.maximum(tf.reduce_sum(weights), 1.0) / labels
+        loss, derivative = FAST_LOSSES[name](rows, y, weights, learning_rate * share)
+        return rows, loss * share, derivative
     if name in TARGETS:
         batch, height, width, channels = answer.shape
         image = ImageShape(height, width, channels, batch)
@@ -27,14 +44,18 @@ def loss_and_derivative(
     if name in FAST_LOSSES:
         rows = tf.reshape(answer, [batch, -1])
         return rows, *FAST_LOSSES[name](rows, y, mask, learning_rate)
-    loss = mean_of(keras_loss, y, answer, mask)
+    loss = mean_of(keras_loss, y, answer, mask, factors)
     (derivative,) = tf.gradients(loss, answer)
     return answer, loss, derivative * learning_rate
 
 
-def mean_of(measure: KerasLoss, labels: Tensor, answer: Tensor, mask: Tensor) -> Tensor:
-    """Return the masked mean of a value for each example."""
-    values = measure(_filled(labels, mask), _filled(answer, mask))
+def mean_of(measure: KerasLoss, labels: Tensor, answer: Tensor, mask: Tensor, factors: Tensor | None = None) -> Tensor:
+    """Return the masked mean of a value for each example, with the weights `factors` for its labels."""
+    values = measure.each(
+        _filled(labels, mask), _filled(answer, mask), () if factors is None else tuple(factors.shape[1:])
+    )
+    if factors is not None:
+        values = tf.reduce_mean(tf.reshape(values * factors, [mask.shape[0], -1]), 1)
     return tf.reduce_sum(values * mask) / tf.maximum(tf.reduce_sum(mask), 1.0)
 
 

@@ -4,9 +4,8 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any, Final
 
-import numpy as np
-import numpy.typing as npt
 import tensorflow as tf
+from keras.src.backend import get_keras_mask
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.runtime import signatures
@@ -21,6 +20,7 @@ from edgetrain.tasks.compiler.differentiating import (
     sums,
     warping,
 )
+from edgetrain.tasks.compiler.differentiating.added_losses import filled
 from edgetrain.tasks.compiler.differentiating.copying import Replacement, Tensor
 from edgetrain.tasks.compiler.differentiating.learning import loss_and_derivative
 from edgetrain.tasks.compiler.differentiating.noise import Noise, numbers_for
@@ -28,9 +28,8 @@ from edgetrain.tasks.compiler.differentiating.refusals import check_operators
 from edgetrain.tasks.compiler.differentiating.settings import check_layers, for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.losses import keras_loss_of
-from edgetrain.tasks.compiler.variables import program_variables
+from edgetrain.tasks.compiler.variables import program_variables, program_weights
 
-Array = npt.NDArray[np.float32]
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     **elementwise.REPLACEMENTS,
     **products.REPLACEMENTS,
@@ -60,12 +59,26 @@ class Differentiated:
     def noise(self) -> int:
         """Return how many random numbers a step needs."""
 
-        def answer(x: Tensor, *weights: Tensor) -> list[Tensor]:
-            with for_programs(self._model):
-                return [self._call(x, weights, training=True)[0]]
+        def results(x: Tensor, *weights: Tensor) -> list[Tensor]:
+            with for_programs(self._model, tf.ones([x.shape[0]])):
+                answer, _, penalties = self._call(x, weights, training=True)
+            return [answer, *penalties]
 
         arguments = signatures.infer_inputs(self._spec, self._spec.program_batch)
-        return numbers_for(Traced.of(answer, arguments).operations)
+        return numbers_for(Traced.of(results, arguments).operations)
+
+    def counted(self, x: Tensor) -> Tensor:
+        """Return 1 for each of the outputs for x [batch, ...] that the model does not mask, otherwise 0."""
+        with tf.init_scope():
+            values = program_weights(self._model).values()
+
+        def mask(x: Tensor) -> list[Tensor]:
+            weights = [*map(tf.constant, values)]
+            with for_programs(self._model):
+                return [tf.cast(get_keras_mask(self._call(x, weights, training=False)[0]), tf.float32)]
+
+        (counted,) = Traced.of(mask, signatures.infer_inputs(self._spec, x.shape[0])[:1]).repeated([x], REPLACEMENTS)
+        return counted
 
     def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
         """Return the model's output for x [batch, ...], the same as Keras's."""
@@ -80,16 +93,12 @@ class Differentiated:
         learning_rate: Tensor,
         weights: Sequence[Tensor],
         noise: Tensor | None = None,
+        factors: Tensor | None = None,
     ) -> tuple[Tensor, list[Tensor]]:
         """Return the masked mean of the loss, and learning_rate * its gradient for each weight; for a statistic its decrease."""
-        arguments = [x, y, mask, learning_rate, *weights]
+        arguments = [x, y, mask, learning_rate, *([] if factors is None else [factors]), *weights]
         loss, *gradients = self._step.repeated(arguments, {**REPLACEMENTS, **_random(noise)})
         return loss, gradients
-
-    def reference(self, arguments: Sequence[Any], noise: Array) -> list[Array]:
-        """Return the result of `loss_and_gradients` as computed by TensorFlow's own operators, except for the random numbers."""
-        step = tf.function(lambda drawn, *tensors: self._step.repeated(tensors, _random(drawn)), autograph=False)
-        return [result.numpy() for result in step(*map(tf.constant, (noise, *arguments)))]
 
     def _inference(self, batch: int) -> Traced:
         def answer(x: Tensor, *weights: Tensor) -> list[Tensor]:
@@ -102,11 +111,12 @@ class Differentiated:
 
     @cached_property
     def _step(self) -> Traced:
-        def step(x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, *weights: Tensor) -> list[Tensor]:
+        def step(x: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor, *rest: Tensor) -> list[Tensor]:
+            factors, *weights = rest if self._spec.weighted else (None, *rest)
             with for_programs(self._model, mask):
-                answer, after, penalties = self._call(_filled(x, mask), weights, training=True)
+                answer, after, penalties = self._call(filled(x, mask), weights, training=True)
             loss_given = keras_loss_of(self._model, self._spec)
-            rows, loss, d = loss_and_derivative(self._spec.loss, loss_given, answer, y, mask, learning_rate)
+            rows, loss, d = loss_and_derivative(self._spec.loss, loss_given, answer, y, mask, learning_rate, factors)
             trained = [weights[place] for place in self._trained]
             ends, upstream = [rows, *penalties], [d, *([learning_rate] * len(penalties))]
             derived = tf.gradients(ends, trained, grad_ys=upstream, unconnected_gradients="zero")
@@ -133,9 +143,3 @@ class Differentiated:
 
 def _random(noise: Tensor | None) -> Mapping[str, Replacement]:
     return {} if noise is None else Noise(noise).replacements
-
-
-def _filled(x: Tensor, mask: Tensor) -> Tensor:
-    """Replace padding by the first example: for zeros some layers return NaN."""
-    examples = tf.reshape(mask > 0, [-1] + [1] * (len(x.shape) - 1))
-    return tf.where(examples, x, x[:1])

@@ -5,24 +5,61 @@ numbers are uniform in [0, 1). Normal ones are computed from them: G. E. P. Box,
 Deviates" (1958).
 """
 
-from collections.abc import Iterable, Mapping, Sequence
-from math import pi
-from typing import Final
+import inspect
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from math import cos, log, pi, sqrt
+from typing import Any, Final
+from unittest.mock import patch
 
 import tensorflow as tf
+from tensorflow.python.ops import gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2
 
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor
+from edgetrain.tasks.compiler.differentiating.tracing import functions_inside
 
 UNIFORM: Final = ("StatelessRandomUniformV2", "StatelessRandomUniform", "RandomUniform")
 NORMAL: Final = ("StatelessRandomNormalV2", "StatelessRandomNormal", "RandomStandardNormal")
 WHOLE: Final = ("StatelessRandomUniformIntV2", "StatelessRandomUniformInt", "RandomUniformInt")
 #: Less than the smallest positive number that hosts draw; it keeps logarithms finite.
 LEAST: Final = 2.0**-25
+#: Takes the place of every uniform number in comparisons with Keras. Its sine and cosine are equal, so all normal numbers are, too.
+CONSTANT: Final = 0.625
 
 
 def numbers_for(operations: Iterable[Operation]) -> int:
     """Return how many uniform numbers the operators need."""
     return sum(_count(operation) for operation in operations if operation.type in (*UNIFORM, *NORMAL, *WHOLE))
+
+
+@contextmanager
+def constant_noise() -> Iterator[None]:
+    """Make TensorFlow's generators, called eagerly, return what a program computes if all numbers of its `noise` are `CONSTANT`."""
+
+    def constant(kind: str, draw: Callable[..., Tensor]) -> Callable[..., Tensor]:
+        def replacement(*args: Any, **kwargs: Any) -> Tensor:
+            drawn, value = draw(*args, **kwargs), CONSTANT
+            if kind in NORMAL:
+                value = sqrt(-2 * log(CONSTANT)) * cos(2 * pi * CONSTANT)
+            if kind in WHOLE:
+                given = inspect.signature(draw).bind(*args, **kwargs).arguments
+                value = int(given["minval"]) + int(CONSTANT * int(given["maxval"] - given["minval"]))
+            return tf.fill(tf.shape(drawn), tf.constant(value, drawn.dtype))
+
+        return replacement
+
+    with ExitStack() as stack:
+        for kind in (*UNIFORM, *NORMAL, *WHOLE):
+            name = re.sub(r"(?<!^)(?=[A-Z])", "_", kind).lower()
+            module = next(
+                one
+                for one in (gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2)
+                if hasattr(one, name)
+            )
+            stack.enter_context(patch.object(module, name, constant(kind, getattr(module, name))))
+        stack.enter_context(functions_inside())
+        yield
 
 
 class Noise:

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from edgetrain.errors import LayerNotSupported
+from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler.differentiating.copying import Operation
 from edgetrain.tasks.compiler.lowering import title_of
 
@@ -43,6 +44,10 @@ def lacking(model: Any, message: str) -> LayerNotSupported:
     )
     if lacking_operators:
         name, kind = min(lacking_operators)
+        if f"converting: '{signatures.MEASURE}'" in message and SCOPE not in name:
+            return LayerNotSupported(
+                f"a function among the metrics {', '.join(model.own_metrics)} needs TensorFlow's {kind}, which LiteRT lacks"
+            )
         return _of_scope(model, name, f"LiteRT does not support TensorFlow's {kind}")
     return LayerNotSupported(f"model {model.name!r} cannot be converted for LiteRT: {message.strip().splitlines()[0]}")
 

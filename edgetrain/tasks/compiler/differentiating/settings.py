@@ -7,6 +7,7 @@ from typing import Any, Final
 import tensorflow as tf
 from keras import layers, regularizers
 
+from edgetrain.tasks.compiler.differentiating.added_losses import of_examples, summing
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
 from edgetrain.tasks.compiler.differentiating.recurrent import is_usual, written_out
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED, SCOPE, unusable
@@ -17,12 +18,15 @@ SUMS: Final = (regularizers.L1, regularizers.L2, regularizers.L1L2)
 
 @contextmanager
 def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
-    """Unroll recurrent layers, and exclude padding from batch statistics.
+    """Unroll recurrent layers, and exclude padding from batch statistics and added losses.
 
     LiteRT has no loop that can be differentiated. `examples` [batch] is 1 for an example and 0 for padding.
     """
+    sums = {} if examples is None else summing(model, own_layers(model))
     with ExitStack() as stack:
         for layer in layers_within(model):
+            if id(layer) in sums:
+                stack.enter_context(_set(layer, "call", of_examples(layer, sums[id(layer)], examples)))
             if isinstance(layer, layers.RNN):
                 stack.enter_context(_set(layer, "unroll", True))
             if is_usual(layer):
@@ -58,6 +62,13 @@ def layers_within(model: Any) -> list[Any]:
     """Return the model and all layers in it, including those inside other layers and models."""
     members: list[Any] = list(model._flatten_layers())
     return members
+
+
+def own_layers(model: Any) -> list[Any]:
+    """Return the layers and models within a model whose `call` a user wrote."""
+    return [
+        layer for layer in layers_within(model) if not type(layer).call.__module__.startswith(("keras.", "edgetrain."))
+    ]
 
 
 def _scoped(call: Callable[..., Any], scope: str) -> Callable[..., Any]:

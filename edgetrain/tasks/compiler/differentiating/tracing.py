@@ -23,7 +23,7 @@ class Traced:
     def of(cls, function: Callable[..., Sequence[Tensor]], arguments: Sequence[TensorSpec]) -> Self:
         """Trace a function of tensors."""
         wanted = [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in arguments]
-        with _functions_inside():
+        with functions_inside():
             concrete = tf.function(function, input_signature=wanted, autograph=False).get_concrete_function()
         placeholders = concrete.inputs[len(wanted) :]
         constants = {
@@ -45,7 +45,7 @@ class Traced:
 
 
 @contextmanager
-def _functions_inside() -> Iterator[None]:
+def functions_inside() -> Iterator[None]:
     """Inline the functions that are called while tracing, instead of creating operators that call them."""
     before = tf.config.functions_run_eagerly()
     tf.config.run_functions_eagerly(True)

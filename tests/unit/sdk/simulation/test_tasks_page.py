@@ -7,8 +7,9 @@ import numpy as np
 import pytest
 
 import edgetrain
-from edgetrain.datasets.client_files import CsvSource, HoldOut
+from edgetrain.datasets.client_files import HoldOut
 from edgetrain.tasks.registry import get_task
+from tests.unit.fakes.tables import table_source
 
 PAGE = Path(__file__).parents[4] / "docs" / "tasks.md"
 
@@ -34,7 +35,7 @@ def blocks():
 
 def played(file, text, agencies):
     file.write_text(text)
-    data = CsvSource(get_task(str(file)), agencies, HoldOut(0.2))
+    data = table_source(get_task(str(file)), agencies, HoldOut(0.2))
     return edgetrain.simulate(str(file), data=data, rounds=6, client={"learning_rate": 0.02}).history
 
 

@@ -2,9 +2,11 @@
 
 import numpy as np
 import pytest
+import tensorflow as tf
 
 from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler import templates
+from edgetrain.tasks.compiler.differentiating.noise import Noise
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.variables import program_variables
 from tests.slow import slow_except
@@ -48,7 +50,12 @@ def test_random_layers_have_tensorflows_gradients_with_the_same_numbers(case):
     y, mask = (np.arange(BATCH) % CLASSES).astype(np.float32), np.ones(BATCH, np.float32)
     inputs = {"x": x, "y": y, "mask": mask, "learning_rate": np.float32(RATE)}
     found = made.run(signatures.GRADIENTS, made.weights, **inputs, noise=noise)
-    reference = made.network.reference([*inputs.values(), *made.weights.values()], noise)
+    unchanged = tf.function(
+        lambda drawn, *tensors: made.network._step.repeated(tensors, Noise(drawn).replacements), autograph=False
+    )
+    reference = [
+        result.numpy() for result in unchanged(*map(tf.constant, (noise, *inputs.values(), *made.weights.values())))
+    ]
     for i, wanted in enumerate(reference[1:]):
         assert wanted.any()
         np.testing.assert_allclose(found[signatures.gradient(i)], wanted, atol=1e-5)

@@ -3,13 +3,14 @@
 import csv
 import io
 import re
-import zipfile
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
+from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from edgetrain.errors import DataFileInvalid
+from edgetrain.errors import DataFileInvalid, ExtraMissing
+from edgetrain.support.installation import extra_command
 from edgetrain.text.code_pages import decode_known
 from edgetrain.text.numbers import Cell
 
@@ -19,11 +20,10 @@ if TYPE_CHECKING:
 SEPARATORS: Final = ",;\t| "
 #: Excel's own first line, which names the separator.
 SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[;,\t|]*\r?\n?', re.IGNORECASE)
+QUOTES_FIRST: Final = re.compile(r'[^\r\n]*[\r\n]+"')
+ENDINGS: Final = (".csv", ".tsv", ".txt", ".data", ".xlsx", ".xls", ".xlsm", ".ods", ".parquet")
 WORKBOOKS: Final = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 PARQUET: Final = b"PAR1"
-#: Fewest bytes per row in an unpacked workbook, and in one of Excel before 2007.
-ROW_BYTES: Final = 30
-OLD_ROW_BYTES: Final = 10
 #: Fewest characters that are split into lines at a time.
 PART: Final = 1 << 16
 #: Rows that are read from a Parquet file at a time.
@@ -45,8 +45,8 @@ class Sheet:
     doubt: str = ""
     #: The word for its numbered rows in programs that show them.
     unit: str = "row"
-    #: A possible explanation of empty cells, for error messages.
-    blank: str = ""
+    #: Whether the second line begins with a quote, as R's row names do.
+    quotes_first: bool = False
 
 
 def sheets_in(path: Path, encoding: str | None, known: Collection[str]) -> list[Sheet]:
@@ -59,6 +59,11 @@ def sheets_in(path: Path, encoding: str | None, known: Collection[str]) -> list[
     """
     with path.open("rb") as opened:
         beginning = opened.read(4)
+    reader = "python_calamine" if beginning in WORKBOOKS else "pyarrow" if beginning == PARQUET else "csv"
+    if find_spec(reader) is None:
+        raise ExtraMissing(
+            f"reading {path} needs {reader}, which is not installed: {extra_command('tasks')}, or save it as CSV"
+        )
     if beginning in WORKBOOKS:
         return _workbook(path)
     if beginning == PARQUET:
@@ -66,31 +71,10 @@ def sheets_in(path: Path, encoding: str | None, known: Collection[str]) -> list[
     text, doubt = decode_known(path.read_bytes(), str(path), encoding, known)
     named = SEPARATOR_LINE.match(text)
     separators = dict.fromkeys([*(named.groups() if named else ()), ",", *(one for one in SEPARATORS if one in text)])
-    return [Sheet(path.name, _text_rows(path, text, one), one, doubt, "line") for one in separators]
-
-
-def most_rows(path: Path) -> int:
-    """Return an upper bound on the number of rows below a table's names, without reading its cells."""
-    with path.open("rb") as opened:
-        beginning = opened.read(4)
-        if beginning == PARQUET:
-            return int(_parquet(path).metadata.num_rows)
-        if beginning == WORKBOOKS[1]:
-            return path.stat().st_size // OLD_ROW_BYTES
-        if beginning == WORKBOOKS[0]:
-            try:
-                sheets = zipfile.ZipFile(opened).infolist()
-            except zipfile.BadZipFile as error:
-                raise DataFileInvalid(
-                    f"{path} is not a valid workbook ({error}): expected one that Excel can open"
-                ) from error
-            return max(one.file_size for one in sheets) // ROW_BYTES
-        opened.seek(0)
-        ends, last = 0, b""
-        while part := opened.read(1 << 20):
-            ends += part.count(b"\n") + part.count(b"\r") - part.count(b"\r\n")
-            last = part.rstrip(b"\0")[-1:]
-        return ends - (last in (b"\n", b"\r"))
+    return [
+        Sheet(path.name, _text_rows(path, text, one), one, doubt, "line", QUOTES_FIRST.match(text) is not None)
+        for one in separators
+    ]
 
 
 def _text_rows(path: Path, text: str, separator: str) -> Callable[[], Iterator[Row]]:
@@ -125,7 +109,7 @@ def _workbook(path: Path) -> list[Sheet]:
     except CalamineError as error:
         raise DataFileInvalid(f"{path} is not a valid workbook ({error}): expected one that Excel can open") from error
     return [
-        Sheet(name, lambda rows=rows: enumerate(rows, 1), blank=" (empty, or a formula's error)")  # type: ignore[misc]
+        Sheet(name, lambda rows=rows: enumerate(rows, 1))  # type: ignore[misc]
         for name, rows in sheets
     ]
 
@@ -138,11 +122,16 @@ def _parquet_rows(path: Path) -> Iterator[Row]:
     number = 0
     try:
         for batch in file.iter_batches(PARQUET_ROWS):
-            for cells in zip(*(column.to_pylist() for column in batch.columns), strict=True):
+            for cells in zip(*(_cells_of(column) for column in batch.columns), strict=True):
                 number += 1
                 yield number, cells
     except (ArrowException, OSError) as error:
         raise DataFileInvalid(f"{path}, after row {number}: {error}: the file is damaged") from error
+
+
+def _cells_of(column: Any) -> list[Cell]:
+    """Return a column's values. Lists and records become text."""
+    return [str(cell) if isinstance(cell, list | dict) else cell for cell in column.to_pylist()]
 
 
 def _parquet(path: Path) -> "ParquetFile":

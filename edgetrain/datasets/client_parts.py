@@ -1,0 +1,58 @@
+"""Divide a client's examples into its training and its test part."""
+
+from collections.abc import Iterator
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.datasets.remarks import Remarks
+from edgetrain.datasets.sources import ClientPart, checked_examples
+from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import checked_weights
+
+Array = npt.NDArray[Any]
+OVERLAP: Final = (
+    "Examples overlap like windows of a time series, so a random test set makes a model look better than it is. Use --test-last, or "
+    "your own test_x and test_y"
+)
+#: Neighbouring examples that are compared, and the fewest different numbers that they have to share.
+PAIRS: Final = 8
+SHARED: Final = 4
+
+
+def parts_of(
+    task: Task,
+    client: str,
+    where: str,
+    examples: tuple[Array, Array, Array | None],
+    hold_out: HoldOut,
+    remarks: Remarks,
+) -> Iterator[ClientPart]:
+    """Check `x`, `y` and the weights, if there are any, and yield the client's parts.
+
+    Raises:
+        DataFileInvalid: they do not fit the task.
+    """
+    x, y = checked_examples(task, where, *examples[:2])
+    weights = None if examples[2] is None else checked_weights(task, where, examples[2], len(y))
+    tested = hold_out.rows(client, len(y))
+    if tested.any() and not hold_out.last and _overlap(x.reshape(len(x), -1)):
+        remarks.name(OVERLAP, client)
+    yield ClientPart(client, False, x[~tested], y[~tested], sample_weight=None if weights is None else weights[~tested])
+    if tested.any():
+        yield ClientPart(client, True, x[tested], y[tested])
+
+
+def _overlap(rows: Array) -> bool:
+    """Return whether most examples end as the next one begins."""
+    firsts = np.unique(np.linspace(0, len(rows) - 2, PAIRS).astype(np.int64))
+    return 2 * sum(_continues(rows[at], rows[at + 1]) for at in firsts) > len(firsts)
+
+
+def _continues(one: Array, other: Array) -> bool:
+    shifts = np.flatnonzero(one[1:] == other[0])[: PAIRS**2] + 1
+    return any(
+        np.array_equal(one[shift:], other[:-shift]) and len(np.unique(one[shift:])) >= SHARED for shift in shifts
+    )

@@ -1,0 +1,209 @@
+"""Import tables: each row is an example."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, replace
+from functools import cached_property
+from typing import Any, ClassVar
+
+import numpy as np
+
+from edgetrain.contracts import SAMPLE_WEIGHT
+from edgetrain.datasets.client_parts import parts_of
+from edgetrain.datasets.copies import Beginnings
+from edgetrain.datasets.owners import client_ids, divided
+from edgetrain.datasets.remarks import Remarks
+from edgetrain.datasets.sources import ClientPart, ClientSource
+from edgetrain.datasets.table_files import Tables
+from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.runtime.examples import expected_number, first_outside
+from edgetrain.tables.cells import Array, distinct, text_of
+from edgetrain.tables.columns import Columns, Number
+from edgetrain.tables.examples import Form, note_unused
+from edgetrain.tables.inputs import EXACT, plain_inputs
+from edgetrain.tables.table import Table
+from edgetrain.tasks.base import Task, columns_of
+from edgetrain.text.classes import plain
+
+#: `x`, `y`, and the weights if there are any.
+Examples = tuple[Array, Array, Array | None]
+
+
+class TableSource(ClientSource):
+    """Tables with a column of labels, or one for each label or number that is learned.
+
+    The task's `columns` encode the inputs. Without them, the inputs are the other columns of numbers: in the order of the task's previous
+    data, of the model's named inputs, or of the first table.
+    """
+
+    kind: ClassVar[str] = "csv"
+
+    def __init__(self, task: Task, tables: Tables, hold_out: HoldOut) -> None:
+        options, own = tables.options, columns_of(task)
+        label = options.label_column or (task.label_column if task.kind == "classification" else None)
+        self._task, self._tables, self._hold_out = task, tables, hold_out
+        self._form = Form.of(task.name, task.kind, task.labels, label, own)
+        self._clients = options.clients or len(tables)
+        taken = {plain(name) for name in (*self._form.learned, *(own.names if own else ()))}
+        for name in (*options.ignored, *filter(None, [options.client_column])):
+            if plain(name) in taken:
+                raise UsageError(
+                    f"task {task.name} uses the column {name}: remove it from the task's file, or name another column"
+                )
+        for name in options.kept if own else ():
+            if plain(name) not in taken:
+                raise UsageError(f"--keep-column {name} is for a new task: add the column to those of task {task.name}")
+        self.weighted = (
+            self._first is not None and self._first[0].find(SAMPLE_WEIGHT) is not None and SAMPLE_WEIGHT not in taken
+        )
+
+    def description(self) -> Mapping[str, Any]:
+        """Return the tables by hash, and the options that were given."""
+        options = {
+            **asdict(self._tables.options.reading),
+            **asdict(self._tables.options),
+            "reading": None,
+            "day_first": None,
+        }
+        given = {name: value for name, value in options.items() if value not in (None, ())}
+        label = {"label_column": self._form.learned[0]} if len(self._form.learned) == 1 else {}
+        order = {"columns": [*self._inputs()[0].names]} if self._first and not self._form.columns else {}
+        return {
+            "kind": self.kind,
+            "files": self._tables.hashes(),
+            "hold_out": asdict(self._hold_out),
+            **given,
+            **label,
+            **order,
+        }
+
+    def __len__(self) -> int:
+        """Return the number of parts: two for each client, as far as the clients are known."""
+        return 2 * self._clients
+
+    def __iter__(self) -> Iterator[ClientPart]:
+        """Yield the parts, client by client."""
+        remarks, options = self._tables.remarks(), self._tables.options
+        pieces: Any = self._pieces(remarks)
+        if options.client_column is not None or options.clients is not None:
+            pieces = self._gathered(pieces)
+        for client, where, examples in pieces:
+            yield from parts_of(
+                self._task, client, where, examples, replace(self._hold_out, clients=self._clients), remarks
+            )
+        self.notes = remarks.sentences()
+
+    def encoded(self, table: Table) -> tuple[Array, Array]:
+        """Return the examples and labels of a further table, such as a test set."""
+        table, y, *_ = self._form.labelled(table)
+        return self._inputs()[0].encode(table), y
+
+    @cached_property
+    def _first(self) -> tuple[Table, list[int]] | None:
+        """Return the first table with examples, and the positions of its labels and weights."""
+        for _, read in self._tables.read(self._form.reading(self._tables.options.reading), Remarks()):
+            table, _, _, learned = self._form.labelled(read)
+            if len(table):
+                return table, learned
+        return None
+
+    def _inputs(self) -> tuple[Columns, list[int] | None]:
+        """Return the encoding of the inputs, and their positions if not all have a name of their own."""
+        if self._form.columns is not None:
+            return self._form.columns, None
+        if self._first is None:
+            raise DataFileInvalid(f"task {self._task.name}: the tables have no rows with labels: expected at least one")
+        table, learned = self._first
+        client, ignored, kept = self._tables.places(table)
+        others = [place for place in range(len(table.names)) if place not in (*learned, client, *ignored)]
+        places = plain_inputs(table, others, self._task.x.size, self._task.name, kept)
+        names = [table.names[place] for place in places]
+        for order in (self.earlier_columns, getattr(getattr(self._task, "shapes", None), "inputs", ())):
+            if sorted(map(plain, order)) == sorted(map(plain, names)) and len({*map(plain, order)}) == len(order):
+                return Columns(*map(Number, order)), None
+        return Columns(*map(Number, names)), None if all(names) and len(set(names)) == len(names) else places
+
+    def _pieces(self, remarks: Remarks) -> Iterator[tuple[str, str, Examples]]:
+        """Yield the examples of each table with its client and its name, or with `client_column` those of each client in it."""
+        if self._first is not None:
+            columns, fixed = self._inputs()
+            self.columns = () if self._form.columns else columns.names
+        beginnings = Beginnings()
+        for client, read in self._tables.read(self._form.reading(self._tables.options.reading), remarks):
+            owner = self._tables.places(read)[0]
+            owned = read if owner is None else read.without(read.numbers(owner).gaps, "Skipped rows without a client")
+            table, y, weights, learned = self._form.labelled(owned)
+            if len(table):
+                if self.weighted != (weights is not None):
+                    raise DataFileInvalid(
+                        f"{table.where}: expected the column {SAMPLE_WEIGHT} in all tables, or in none"
+                    )
+                places = fixed or [
+                    table.place(name, f"the columns of {'the task' if self._form.columns else 'the first table'}")
+                    for name in columns.names
+                ]
+                x = self._checked(table, columns.encode(table, places), places)
+                note_unused(table, [*places, *learned, owner])
+                beginnings.look_at(table.name, x, y, remarks)
+                for name, rows in [(client, slice(None))] if owner is None else _rows_by_value(table, owner):
+                    yield name, table.where, (x[rows], y[rows], None if weights is None else weights[rows])
+            for remark, what in table.notes:
+                remarks.name(remark, what)
+        if self.columns:
+            remarks.name("Input columns", ", ".join(name or "(without a name)" for name in self.columns))
+
+    def _checked(self, table: Table, x: Array, places: list[int]) -> Array:
+        """Check that columns have the units of the first table and the task's range, and note whole numbers that float32 rounds."""
+        first = table if self._first is None else self._first[0]
+        for place in places if table.units and first.units else ():
+            unit, wanted = table.units[place], first.units[first.find(table.names[place]) or 0]
+            if unit and wanted and plain(unit) != plain(wanted):
+                raise DataFileInvalid(
+                    f"{table.where}: {table.called(place)} is in {unit}: expected {wanted}, as in {first.where}"
+                )
+        if self._form.columns is None and (wrong := first_outside(x, self._task.x_range)) is not None:
+            raise DataFileInvalid(
+                f"{table.cell(wrong[0], places[wrong[1]])}: expected {expected_number(self._task.x_range)}"
+            )
+        for place in places:
+            values = table.numbers(place).values
+            large = values[np.abs(values) > EXACT]
+            if (large % 1 == 0).all() and (large.astype(np.float32) != large).any():
+                table.notes.append(
+                    (f"Whole numbers of {table.called(place)} above {EXACT:,} are rounded to float32", table.name)
+                )
+        return x
+
+    def _gathered(self, pieces: Iterator[tuple[str, str, Examples]]) -> Iterator[tuple[str, str, Examples]]:
+        """Join the pieces of each client; or join all, and divide them among the clients."""
+        options, by_name = self._tables.options, defaultdict[str, list[Examples]](list)
+        for name, _, examples in pieces:
+            by_name[name if options.clients is None else ""].append(examples)
+        joined = {name: _joined(parts) for name, parts in by_name.items()}
+        if options.clients is not None and joined:
+            x, y, weights = joined.pop("")
+            kinds = y if self._task.kind == "regression" else y.astype(np.int64)
+            for name, rows in divided(kinds, options.clients, options.alpha, self._hold_out).items():
+                joined[name] = x[rows], y[rows], None if weights is None else weights[rows]
+        ids, self._clients = client_ids(joined), len(joined)
+        for name in sorted(joined, key=ids.__getitem__):
+            yield ids[name], f"client {name}", joined.pop(name)
+
+
+def _rows_by_value(table: Table, place: int) -> list[tuple[str, Any]]:
+    cells, codes = distinct(table.columns[place])
+    names, merged = np.unique([*map(text_of, cells)], return_inverse=True)
+    owners = merged[codes]
+    return [
+        *zip(
+            names.tolist(), np.split(np.argsort(owners, kind="stable"), np.bincount(owners).cumsum()[:-1]), strict=True
+        )
+    ]
+
+
+def _joined(parts: list[Examples]) -> Examples:
+    if len(parts) == 1:
+        return parts[0]
+    xs, ys, weights = zip(*parts, strict=True)
+    return np.concatenate(xs), np.concatenate(ys), None if weights[0] is None else np.concatenate(weights)

@@ -1,1 +1,0 @@
-"""Read tables as people save them: text with separators, workbooks and Parquet files."""

@@ -1,0 +1,218 @@
+"""The encoding of a table's columns as an example's numbers. It is part of a task, and of its `task.json`."""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import MISSING, dataclass, fields, replace
+from typing import Any, Final, Self
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.errors import DataFileInvalid
+from edgetrain.tables.cells import Array, distinct, text_of
+from edgetrain.tables.dates import DAY, YEAR, seconds_of
+from edgetrain.tables.table import Table
+from edgetrain.text.classes import listed, plain
+
+#: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
+CYCLES: Final = {"hour": DAY, "weekday": 7 * DAY, "season": YEAR}
+#: The part that does not: the years since 2000.
+TREND: Final = "year"
+FOR_GAPS: Final = ", or --missing with this text if it stands for a gap"
+
+
+@dataclass(frozen=True)
+class Number:
+    """A column of numbers, which are inputs as they are. `unit` is text around each, such as `$` or `kg`.
+
+    A gap becomes the `mean`; without one it is refused. With `gaps`, a further input is 1 for a gap.
+    """
+
+    name: str
+    mean: float | None = None
+    deviation: float = 1.0
+    gaps: bool = False
+    unit: str = ""
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """Return the mean and the standard deviation of each input, except for the mark of gaps."""
+        return [(self.mean or 0.0, self.deviation)]
+
+    def encoded(self, table: Table, place: int) -> tuple[Array, Array]:
+        """Return the inputs [rows, n], and which rows are gaps."""
+        numbers = without_unit(table, place, self.unit).checked_numbers(place, "" if self.mean is None else FOR_GAPS)
+        if self.mean is None and numbers.gaps.any():
+            raise DataFileInvalid(
+                f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: a new task name "
+                "generates one, whose `columns` you can copy (docs/tables.md)"
+            )
+        return np.where(numbers.gaps, self.mean or 0.0, numbers.values)[:, None], numbers.gaps
+
+
+@dataclass(frozen=True)
+class Category:
+    """A column of words: each of `values` has an input that is 1 for it. Any other word sets none. For `gaps` see `Number`."""
+
+    name: str
+    values: Sequence[str]
+    gaps: bool = False
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """See `Number`."""
+        return [(0.0, 1.0)] * len(self.values)
+
+    def encoded(self, table: Table, place: int) -> tuple[Array, Array]:
+        """See `Number`."""
+        (texts, codes), gaps = words_of(table, place), table.numbers(place).gaps
+        known = {plain(str(value)): at for at, value in enumerate(self.values)}
+        chosen = np.where(gaps, -1, np.array([known.get(plain(text), -1) for text in texts], np.int64)[codes])
+        unknown = (chosen < 0) & ~gaps
+        names = listed([texts[code] for code in np.unique(codes[unknown])])
+        table.note(
+            f"Categories of {table.called(place)} that the task does not know count as none of its own ({names})",
+            unknown,
+        )
+        return chosen[:, None] == np.arange(len(self.values)), gaps
+
+
+@dataclass(frozen=True)
+class Date:
+    """A column of dates or times, of which these `parts` are inputs: `hour`, `weekday`, `season`, `year`.
+
+    `mean` and `deviation` are those of the year, counted from 2000. `day_first` is the order of `01/02/2024`. For `gaps` see `Number`.
+    """
+
+    name: str
+    parts: Sequence[str]
+    mean: float = 0.0
+    deviation: float = 1.0
+    day_first: bool = False
+    gaps: bool = False
+
+    def __post_init__(self) -> None:
+        if not set(self.parts) <= {*CYCLES, TREND}:
+            raise ValueError(
+                f"the parts of {self.name} are {self.parts!r}: expected a list of {', '.join(CYCLES)} or {TREND}"
+            )
+
+    @property
+    def scales(self) -> list[tuple[float, float]]:
+        """See `Number`."""
+        return [
+            scale
+            for part in self.parts
+            for scale in ([(self.mean, self.deviation)] if part == TREND else [(0.0, 1.0)] * 2)
+        ]
+
+    def encoded(self, table: Table, place: int) -> tuple[Array, Array]:
+        """See `Number`."""
+        seconds, inputs = seconds_in(table, place, day_first=self.day_first), list[Array]()
+        for part in self.parts:
+            inputs += (
+                [seconds / YEAR]
+                if part == TREND
+                else [wave(2 * math.pi * seconds / CYCLES[part]) for wave in (np.sin, np.cos)]
+            )
+        gaps = np.isnan(seconds)
+        return np.where(gaps[:, None], [mean for mean, _ in self.scales], np.stack(inputs, 1)), gaps
+
+
+Column = Number | Category | Date
+KINDS: Final[Mapping[str, type[Column]]] = {"number": Number, "category": Category, "date": Date}
+
+
+class Columns:
+    """The columns that a model gets, in this order. `missing` are further texts that stand for a gap, such as `-999`."""
+
+    def __init__(self, *columns: Column, missing: Sequence[str] = ()) -> None:
+        if not columns or not all(isinstance(column, Column) for column in columns):
+            raise TypeError("Columns takes at least one Number, Category or Date")
+        self.columns, self.missing = columns, tuple(map(str, missing))
+        self.names = tuple(column.name for column in columns)
+        scales = [scale for column in columns for scale in (*column.scales, *[(0.0, 1.0)] * column.gaps)]
+        #: For a model's first layers: the number of inputs, and what `keras.layers.Normalization` needs.
+        self.width, self.means, self.variances = (
+            len(scales),
+            [mean for mean, _ in scales],
+            [scale**2 for _, scale in scales],
+        )
+
+    @classmethod
+    def of_json(cls, document: Mapping[str, Any]) -> Self:
+        """Return the columns that `to_json` has described."""
+        columns = (
+            KINDS[entry["kind"]](**{key: entry[key] for key in entry.keys() - {"kind"}})
+            for entry in document["columns"]
+        )
+        return cls(*columns, missing=document["missing"])
+
+    def to_json(self) -> dict[str, Any]:
+        """Describe the columns, without the fields that have their defaults."""
+        entries = []
+        for column in self.columns:
+            values = {
+                one.name: getattr(column, one.name)
+                for one in fields(column)
+                if one.default is MISSING or getattr(column, one.name) != one.default
+            }
+            lists = {name: [*map(str, value)] for name, value in values.items() if isinstance(value, list | tuple)}
+            entries.append({"kind": type(column).__name__.lower(), **values, **lists})
+        return {"columns": entries, "missing": [*self.missing]}
+
+    def encode(self, table: Table, places: Sequence[int] | None = None) -> npt.NDArray[np.float32]:
+        """Return the examples [rows, width]. The columns are found by their names, unless `places` has their positions.
+
+        Raises:
+            DataFileInvalid: a column is missing, or a cell does not fit its column.
+        """
+        places = places or [table.place(name, "all of the task's columns") for name in self.names]
+        x, begin = np.empty((len(table), self.width), np.float32), 0
+        for column, place in zip(self.columns, places, strict=True):
+            inputs, gaps = column.encoded(table, place)
+            if not column.gaps:
+                table.note(f"Gaps in {table.called(place)} are filled, but the task has no input that marks them", gaps)
+            for part in (inputs, *[gaps[:, None]] * column.gaps):
+                with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
+                    x[:, begin : begin + part.shape[1]] = part
+                begin += part.shape[1]
+            if not (finite := np.isfinite(x[:, begin - inputs.shape[1] - column.gaps])).all():
+                raise DataFileInvalid(f"{table.cell(int(finite.argmin()), place)}: expected a number that float32 has")
+        return x
+
+
+def words_of(table: Table, place: int) -> tuple[list[str], Array]:
+    """Return a column's different texts, with numbers in one form, and each cell's position among them."""
+    cells, codes = distinct(table.columns[place])
+    values = np.empty(len(cells))
+    values[codes] = table.numbers(place).values
+    return [
+        text_of(cell if math.isnan(value) else value) for cell, value in zip(cells, values.tolist(), strict=True)
+    ], codes
+
+
+def seconds_in(table: Table, place: int, *, day_first: bool) -> npt.NDArray[np.float64]:
+    """Return a column's dates (`edgetrain.tables.dates`), and NaN for gaps.
+
+    Raises:
+        DataFileInvalid: a cell is something else.
+    """
+    (cells, codes), gaps = distinct(table.columns[place]), table.numbers(place).gaps
+    seconds = np.array([seconds_of(cell, day_first=day_first) for cell in cells], np.float64)[codes]
+    if (wrong := np.isnan(seconds) & ~gaps).any():
+        raise DataFileInvalid(
+            f"{table.cell(int(wrong.argmax()), place)}: expected a date, {'day' if day_first else 'month'} first{FOR_GAPS}"
+        )
+    return np.where(gaps, np.nan, seconds)
+
+
+def without_unit(table: Table, place: int, unit: str) -> Table:
+    """Return a table in which a column's cells do not begin or end with the unit."""
+    if not unit:
+        return table
+    cells, codes = distinct(table.columns[place])
+    bare = np.array([cell.replace(unit, "", 1).strip() if isinstance(cell, str) else cell for cell in cells], object)
+    return replace(
+        table, columns=[bare[codes] if at == place else old for at, old in enumerate(table.columns)], _read={}
+    )

@@ -1,0 +1,176 @@
+"""Propose the encoding of a column from its cells in all clients' tables, one table after the other."""
+
+import math
+import re
+from dataclasses import dataclass, field
+from typing import Final
+
+import numpy as np
+
+from edgetrain.errors import DataFileInvalid
+from edgetrain.tables.cells import Array, distinct, is_number, text_of
+from edgetrain.tables.columns import FOR_GAPS, TREND, Category, Column, Date, Number, seconds_in, without_unit, words_of
+from edgetrain.tables.dates import DAY, YEAR, day_orders, seconds_of
+from edgetrain.tables.inputs import COUNTED, ID, not_measured
+from edgetrain.tables.table import Table
+from edgetrain.text.classes import plain
+
+#: A column with more different words is not expanded into inputs.
+MOST_CATEGORIES: Final = 100
+#: Up to this many different values are categories, even if some are numbers, or each occurs seldom.
+FEW: Final = 20
+#: Different words that a survey remembers.
+REMEMBERED: Final = 1_000
+#: A column with a smaller share of words is one of numbers with mistakes.
+STRAY: Final = 0.1
+#: A number after a currency sign, or before a unit.
+WITH_UNIT: Final = re.compile(r"[-(]?([$€£¥₹]) ?[-\d.,' ]+\)?|[-+\d.,' ]*\d ?([^\d\s.,:/+-][^\d\s]{0,7})")
+#: Parts of a date -> the days that the dates have to cover, so that later ones are like them.
+SPANS: Final = {"weekday": 13, "season": 360, TREND: 720}
+#: The variance that rounding alone can give equal numbers, relative to their square.
+ROUNDING: Final = 1e-20
+#: Digits of a mean after the first digit of the standard deviation.
+DIGITS: Final = 3
+
+
+@dataclass
+class Spread:
+    """Mean and variance of numbers, computed from those of each client, without combining the numbers of different clients."""
+
+    count: int = 0
+    mean: float = 0.0
+    squares: float = 0.0
+    low: float = math.inf
+    high: float = -math.inf
+
+    def add(self, numbers: Array) -> None:
+        """Add a client's numbers, except NaN."""
+        if len(numbers := numbers[~np.isnan(numbers)]):
+            mean, total = float(numbers.mean()), self.count + len(numbers)
+            apart = mean - self.mean
+            self.squares += float(((numbers - mean) ** 2).sum()) + apart**2 * self.count * len(numbers) / total
+            self.mean, self.count = self.mean + apart * len(numbers) / total, total
+            self.low, self.high = min(self.low, numbers.min()), max(self.high, numbers.max())
+
+    @property
+    def scale(self) -> tuple[float, float]:
+        """Return the mean and the standard deviation with the digits that count. That of equal numbers is 1."""
+        variance = self.squares / self.count
+        deviation = math.sqrt(variance) if variance > ROUNDING * self.mean**2 else 1.0
+        return round(self.mean, DIGITS - math.floor(math.log10(deviation))), float(f"{deviation:.{DIGITS + 1}g}")
+
+
+@dataclass
+class ColumnSurvey:
+    """What the cells of a column are. `is_kept`: the user wants it as an input. `day_first` is the order of dates, if the user says it."""
+
+    name: str
+    is_kept: bool = False
+    day_first: bool | None = None
+    values: int = 0
+    gaps: int = 0
+    numbers: Spread = field(default_factory=Spread)
+    #: Its different texts by their plain form, and how many different ones each table has, added up.
+    texts: dict[str, str] = field(default_factory=dict)
+    different: int = 0
+    #: The beginning of a message about its first word, and one about numbers with two readings.
+    word: str = ""
+    doubt: str = ""
+    #: Why each table's numbers are not measurements, or None.
+    reasons: list[str | None] = field(default_factory=list)
+    #: Its tables whose words are all dates, or all have one unit: the dates' cells, and the numbers by unit.
+    dates: list[Table] = field(default_factory=list)
+    units: dict[str, Spread] = field(default_factory=dict)
+
+    def add(self, table: Table, place: int) -> None:
+        """Add a table's cells."""
+        numbers = table.numbers(place)
+        words = numbers.words
+        self.values, self.gaps = self.values + int((~numbers.gaps).sum()), self.gaps + int(numbers.gaps.sum())
+        self.numbers.add(numbers.values)
+        self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
+        if not words.any():
+            texts = [*map(text_of, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
+            self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
+        else:
+            every, codes = words_of(table, place)
+            texts = [every[code] for code in np.unique(codes[~numbers.gaps])]
+            self.word = self.word or table.cell(int(words.argmax()), place)
+            self._add_words(table, place, [every[code] for code in np.unique(codes[words])])
+        self.different += len(texts)
+        for text in texts[: REMEMBERED + 1] if len(self.texts) <= REMEMBERED else ():
+            self.texts.setdefault(plain(text), text)
+
+    def proposal(self) -> Column | str:
+        """Return the column's encoding, or why it is left out.
+
+        Raises:
+            DataFileInvalid: the cells do not show what the column is; the message names the options that decide.
+        """
+        words, gaps, count = self.values - self.numbers.count, self.gaps > 0, len(self.texts)
+        if not self.values:
+            return "it is empty"
+        if not words:
+            if self.doubt:
+                raise DataFileInvalid(self.doubt)
+            reason = self.reasons[0] if self.reasons and all(self.reasons) and not self.is_kept else None
+            return reason or Number(self.name, *self.numbers.scale, gaps)
+        if sum(map(len, self.dates)) >= self.values:
+            return self._date()
+        if count > FEW and [spread.count for spread in self.units.values()] == [self.values]:
+            ((unit, spread),) = self.units.items()
+            return Number(self.name, *spread.scale, gaps, unit)
+        if count > FEW and (
+            words < STRAY * self.values or sum(not is_number(text) for text in self.texts.values()) <= COUNTED
+        ):
+            raise DataFileInvalid(f"{self.word}, and most are numbers: expected a number{FOR_GAPS}, or --ignore-column")
+        return self._category()
+
+    def _category(self) -> Category | str:
+        count = len(self.texts)
+        different = count if count <= REMEMBERED else self.different
+        is_free = count == self.values > 1 or (count > FEW and 2 * different > self.values)
+        if not self.is_kept and (is_free or (count > FEW and ID.fullmatch(self.name))):
+            return "it has ids or free text"
+        if count > (REMEMBERED if self.is_kept else MOST_CATEGORIES):
+            return f"it has more than {REMEMBERED if self.is_kept else MOST_CATEGORIES:,} categories"
+        return Category(self.name, [self.texts[key] for key in sorted(self.texts)], self.gaps > 0)
+
+    def _date(self) -> Date | str:
+        orders = day_orders(cell for table in self.dates for cell in distinct(table.columns[0])[0])
+        day_first = self.day_first if self.day_first is not None else True in orders
+        if self.day_first is None and orders.keys() == {None}:
+            raise DataFileInvalid(
+                f"{self.word}, and no date shows whether the day is first: expected --date-order day-first or month-first"
+            )
+        years, has_times = Spread(), False
+        for table in self.dates:
+            seconds = seconds_in(table, 0, day_first=day_first)
+            years.add(seconds / YEAR)
+            has_times = has_times or bool(np.nansum(seconds % DAY))
+        days = (years.high - years.low) * YEAR / DAY
+        parts = [*["hour"] * has_times, *(part for part, span in SPANS.items() if days >= span or self.is_kept)]
+        mean, deviation = years.scale if TREND in parts else (0.0, 1.0)
+        return (
+            Date(self.name, parts, mean, deviation, day_first, self.gaps > 0)
+            if parts
+            else "its dates cover less than two weeks"
+        )
+
+    def _add_words(self, table: Table, place: int, words: list[str]) -> None:
+        dated = [any(seconds_of(word, day_first=first) is not None for first in (False, True)) for word in words[:FEW]]
+        if 2 * sum(dated) > len(dated):
+            self.dates.append(
+                Table(
+                    table.where,
+                    table.name,
+                    (table.called(place),),
+                    [table.columns[place]],
+                    table.lines,
+                    table.unit,
+                    missing=table.missing,
+                )
+            )
+        elif (match := WITH_UNIT.fullmatch(words[0])) is not None:
+            unit = match[1] or match[2]
+            self.units.setdefault(unit, Spread()).add(without_unit(table, place, unit).numbers(place).values)

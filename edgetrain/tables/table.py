@@ -1,0 +1,177 @@
+"""A table in memory: named columns of cells, and what was left out while it was read."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import groupby
+from typing import Any, Self
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.errors import DataFileInvalid
+from edgetrain.tables.cells import (
+    THOUSANDS,
+    Array,
+    Numbers,
+    distinct,
+    is_number,
+    numbers_of,
+    plain_numbers,
+    proofs,
+    shown,
+)
+from edgetrain.text.classes import listed, plain
+from edgetrain.text.numbers import Mark, number_in
+
+
+@dataclass(frozen=True)
+class Table:
+    """`columns` has an array of cells for each of `names`, which are empty where a column has none, and 1, 2, ... without a header.
+
+    `where` is the beginning of error messages, and `name` the table's name in notes. `lines` are the rows' numbers in the file, which
+    counts in this `unit`. `missing` are further texts for gaps, in lower case. `notes` are pairs of a remark and what it concerns.
+    """
+
+    where: str
+    name: str
+    names: tuple[str, ...]
+    columns: Sequence[Array]
+    lines: npt.NDArray[np.int64]
+    unit: str = "row"
+    has_header: bool = True
+    commas_separate: bool = True
+    missing: Collection[str] = ()
+    #: The columns' units, if a row below the names has them.
+    units: tuple[str, ...] = ()
+    notes: list[tuple[str, str]] = field(default_factory=list)
+    #: A remark about a guessed encoding, for the end of error messages.
+    doubt: str = ""
+    _read: dict[int, Numbers] = field(default_factory=dict)
+
+    def __len__(self) -> int:
+        return len(self.lines)
+
+    def called(self, place: int) -> str:
+        """Return a column's name for a message."""
+        name = self.names[place]
+        return f"column {place + 1} (without a name)" if not name else name if self.has_header else f"column {name}"
+
+    def cell(self, row: int, place: int) -> str:
+        """Return the beginning of an error message about a cell."""
+        return f"{self.where}, {self.unit} {self.lines[row]}: {self.called(place)} is {shown(self.columns[place][row])}"
+
+    def find(self, name: str) -> int | None:
+        """Return the position of the column with this name, in any letter case unless several differ only in that.
+
+        Raises:
+            DataFileInvalid: several have it.
+        """
+        same = [at for at, own in enumerate(self.names) if own == name]
+        same = same or [at for at, own in enumerate(self.names) if own and plain(own) == plain(name)]
+        if len(same) > 1:
+            raise DataFileInvalid(f"{self.where}: {len(same)} columns are named {name}: expected only one")
+        return same[0] if same else None
+
+    def place(self, name: str, remedy: str) -> int:
+        """Return the result of `find`.
+
+        Raises:
+            DataFileInvalid: there is no such column; the message has the `remedy`.
+        """
+        place = self.find(name)
+        if place is None:
+            found = f"found {listed([own for own in self.names if own]) or 'no names'}"
+            found = (
+                found
+                if self.has_header
+                else f"the file has no header, so its columns are called 1 to {len(self.names)}"
+            )
+            raise DataFileInvalid(f"{self.where}: there is no column {name}: expected {remedy}; {found}{self.doubt}")
+        return place
+
+    def numbers(self, place: int) -> Numbers:
+        """Return a column's numbers. Its decimal mark is the one that its own cells prove, or else the other columns'."""
+        if place not in self._read:
+            quick = plain_numbers(self.columns[place], self.missing) if self.commas_separate else None
+            self._read[place] = quick or self._with_a_mark(place)
+        return self._read[place]
+
+    def checked_numbers(self, place: int, remedy: str = "") -> Numbers:
+        """Return a column that has only numbers and gaps.
+
+        Raises:
+            DataFileInvalid: a cell is something else, or has two readings.
+        """
+        numbers = self.numbers(place)
+        if numbers.doubt:
+            raise DataFileInvalid(f"{self.where}: {numbers.doubt}")
+        if numbers.words.any():
+            raise DataFileInvalid(f"{self.cell(int(numbers.words.argmax()), place)}: expected a number{remedy}")
+        return numbers
+
+    def note(self, remark: str, rows: npt.NDArray[np.bool_]) -> None:
+        """Add a remark about some rows, if there are any."""
+        if rows.any():
+            self.notes.append((remark, f"{self.name}, {lines_of(self.unit, self.lines[rows].tolist())}"))
+
+    def without(self, rows: npt.NDArray[np.bool_], remark: str) -> Self:
+        """Return the table without some rows, which the remark names."""
+        if not rows.any():
+            return self
+        self.note(remark, rows)
+        read = {
+            place: replace(old, values=old.values[~rows], gaps=old.gaps[~rows])
+            for place, old in self._read.items()
+            if not old.words[rows].any()
+        }
+        return replace(self, columns=[cells[~rows] for cells in self.columns], lines=self.lines[~rows], _read=read)
+
+    def _with_a_mark(self, place: int) -> Numbers:
+        cells, name = distinct(self.columns[place])[0], self.called(place)
+        own = proofs(cells)
+        if own:
+            doubt = f"{name} has {own['.']!r} and {own[',']!r}: expected one decimal mark" if len(own) > 1 else ""
+            return replace(numbers_of(self.columns[place], next(iter(own)), self.missing), doubt=doubt)
+        marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
+        if marked is None or (self.commas_separate and "." in marked):
+            return numbers_of(self.columns[place], ".", self.missing)
+        marks: set[Mark] = {mark for column in self.columns for mark in _proofs_of_numbers(column)}
+        mark: Mark = "," if marks == {","} else "."
+        numbers, doubt = numbers_of(self.columns[place], mark, self.missing), ""
+        if len(marks) != 1:
+            low, high = sorted(number_in(marked, one) or 0 for one in (".", ","))
+            doubt = f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: expected '{marked}0' or '{high:.10g}'"
+        elif mark in marked and any(
+            isinstance(cell, str) and len(cell) == len("100") and cell.isdigit() for cell in cells
+        ):
+            doubt = (
+                f"{name} has whole numbers and {marked!r}, which may have a separator between thousands: expected '{marked}0' if it is a "
+                "fraction, or whole numbers without separators"
+            )
+        return replace(numbers, doubt=doubt)
+
+
+def table_of_frame(name: str, frame: Any) -> Table:
+    """Return a DataFrame of pandas as a table, whose rows count from 0."""
+    series = [frame.iloc[:, at] for at in range(frame.shape[1])]
+    columns = [
+        one.to_numpy(np.float64, na_value=np.nan)
+        if one.dtype.kind in "fiu"
+        else one.astype(object).to_numpy(na_value=None)
+        for one in series
+    ]
+    return Table(name, name, tuple(map(str, frame.columns)), columns, np.arange(len(frame)))
+
+
+def lines_of(unit: str, lines: Sequence[int]) -> str:
+    """Format rising numbers of lines, such as `lines 4, 7-9`."""
+    runs = ([line for _, line in run] for _, run in groupby(enumerate(lines), lambda pair: pair[1] - pair[0]))
+    return f"{unit}{'s' * (len(lines) > 1)} " + ", ".join(
+        f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]) for run in runs
+    )
+
+
+def _proofs_of_numbers(column: Array) -> dict[Mark, str]:
+    """Return the decimal marks of a column that has mostly numbers."""
+    cells = distinct(column)[0]
+    return proofs(cells) if 2 * sum(map(is_number, cells[:100])) > len(cells[:100]) else {}

@@ -1,0 +1,129 @@
+"""Translate the losses and the `loss_weights` of a compiled model into a task's loss."""
+
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+import keras
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.contracts import Kind
+from edgetrain.errors import TaskInvalid
+from edgetrain.tasks.compiled.outputs import Outputs, Term, WeightedSum
+from edgetrain.tasks.kinds import LOSSES, OF_LOGITS, loss_named
+
+#: Reductions that are the mean over a batch.
+MEANS: Final = ("sum_over_batch_size", "mean", "auto")
+#: Examples with which a function is tried. No model is likely to have this many classes or steps.
+TRIED: Final = 23
+
+
+@dataclass(frozen=True)
+class CompiledLoss:
+    """A task's `loss`, a name if it has a fast form, and the format of the labels.
+
+    `wants_probabilities`: Keras would read the model's output as probabilities.
+    """
+
+    loss: str | WeightedSum
+    outputs: Outputs
+    wants_probabilities: bool = False
+
+
+def compiled_with(model: Any) -> tuple[Any, Any]:
+    """Return the arguments `loss` and `loss_weights` of a model's `compile`."""
+    compiled = getattr(model, "_compile_loss", None)
+    return (None, None) if compiled is None else (compiled._user_loss, compiled._user_loss_weights)
+
+
+def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind | None) -> CompiledLoss | None:
+    """Return the loss of a compiled model, or None if it has none. `kind` is the task's, if it states one.
+
+    Raises:
+        TaskInvalid: the loss is not a mean over examples, or the kind of task is unknown.
+    """
+    given, weights = compiled_with(model)
+    entries = zip(outputs.for_each(given, "loss"), outputs.for_each(weights, "loss_weights"), strict=True)
+    losses = {
+        at: (_checked(loss), 1.0 if weight is None else float(weight))
+        for at, (loss, weight) in enumerate(entries)
+        if loss is not None
+    }
+    if not losses:
+        return None
+    names = [_keras_name(loss) for loss, _ in losses.values()]
+    outputs = replace(outputs, kind=kind or _kind(names, outputs, ending))
+    (first, weight), name = next(iter(losses.values())), loss_named(names[0])
+    if outputs.kind == "classification":
+        outputs = replace(outputs, is_sparse="sparse" in names[0].lower() if name else _takes_numbers(first, outputs))
+    elif sparse := next((name for name in names if "sparse" in name.lower()), None):
+        raise TaskInvalid(
+            f"the model is compiled with {sparse} for one of several outputs: expected categorical_crossentropy, and a column of labels "
+            "for each class"
+        )
+    if name and len(outputs.names) == 1 and weight == 1 and _has_defaults(first) and not (ending and name in OF_LOGITS):
+        of_probabilities = LOSSES[name] != "regression" and name not in OF_LOGITS
+        return CompiledLoss(name, outputs, of_probabilities and not _config(first).get("from_logits"))
+    terms = [
+        Term(at, loss.call if isinstance(loss, keras.losses.Loss) else loss, weight)
+        for at, (loss, weight) in losses.items()
+    ]
+    return CompiledLoss(WeightedSum("the compiled loss", outputs, terms), outputs)
+
+
+def _checked(given: Any) -> Any:
+    """Return a loss as a function or an object."""
+    try:
+        loss = keras.losses.get(given)
+    except ValueError as error:
+        raise TaskInvalid(f"the model is compiled with the loss {given!r}: expected one that Keras has") from error
+    loss = loss() if isinstance(loss, type) else loss
+    if (reduction := getattr(loss, "reduction", MEANS[0])) not in MEANS:
+        raise TaskInvalid(
+            f'the model\'s loss {type(loss).__name__} has reduction={reduction!r}: expected "{MEANS[0]}", the default'
+        )
+    return loss
+
+
+def _keras_name(loss: Any) -> str:
+    """Return the name of one of Keras's own losses, or an empty string for a user's."""
+    named = type(loss) if isinstance(loss, keras.losses.Loss) else loss
+    return str(named.__name__) if getattr(named, "__module__", "").startswith("keras.") else ""
+
+
+def _config(loss: Any) -> dict[str, Any]:
+    """Return the settings of a loss object. The config of some, such as Huber, lacks their arguments."""
+    return {**loss.get_config(), **getattr(loss, "_fn_kwargs", {})} if isinstance(loss, keras.losses.Loss) else {}
+
+
+def _has_defaults(loss: Any) -> bool:
+    """Return whether one of Keras's losses equals that of its name, apart from `from_logits`."""
+    own = _config(loss)
+    usual = _config(type(loss)()) if own else {}
+    return all(own[key] == usual[key] for key in own.keys() - {"name", "reduction", "from_logits"})
+
+
+def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
+    """Return the kind of task by the losses' names, or else by the model's last activation. Several outputs are a row of numbers."""
+    kinds, size = {LOSSES.get(loss_named(name) or "") for name in names}, outputs.shapes[0][-1]
+    if len(outputs.names) > 1:
+        return "multilabel" if kinds == {"multilabel"} else "regression"
+    by_ending: dict[str | None, Kind] = {"softmax": "classification", "sigmoid": "multilabel"}
+    kind = kinds.pop() or by_ending.get(ending) or ("regression" if size == 1 else None)
+    if kind is None:
+        raise TaskInvalid(
+            'the model is compiled with a loss of your own, which does not show what the labels are: expected kind = "classification" or '
+            'kind = "regression" as well'
+        )
+    return "classification" if kind == "multilabel" and size <= len(("no", "yes")) else kind
+
+
+def _takes_numbers(loss: Any, outputs: Outputs) -> bool:
+    """Return whether a user's loss takes classes as numbers, because it cannot use a column for each class."""
+    shape = (TRIED, *outputs.shapes[0])
+    ones = tf.constant(np.ones(shape, np.float32))
+    try:
+        values = (loss.call if isinstance(loss, keras.losses.Loss) else loss)(ones, ones / shape[-1])
+    except (ValueError, tf.errors.InvalidArgumentError):
+        return True
+    return tuple(values.shape) not in [shape[:end] for end in range(len(shape) + 1)]

@@ -1,0 +1,161 @@
+"""Translate the metrics of a compiled model into a task's.
+
+A metric becomes one of Edgetrain's if both give the same value on random answers. Otherwise its function becomes part of the program.
+"""
+
+import re
+from collections.abc import Iterator
+from functools import partial
+from typing import Any, Final
+
+import keras
+import numpy as np
+import tensorflow as tf
+from keras import tree
+
+from edgetrain.contracts import METRICS, SHORT_METRICS, find_metric
+from edgetrain.errors import TaskInvalid
+from edgetrain.runtime.class_metrics import TOP
+from edgetrain.runtime.metrics import can_measure, measured
+from edgetrain.tasks.compiled.outputs import Outputs, Term, WeightedSum, one_hot
+from edgetrain.tasks.kinds import metric_named
+
+SEED: Final = 19
+EXAMPLES: Final = 2_000
+#: Keras approximates an area with 200 thresholds.
+TOLERANCES: Final = {"auc": 3e-3, "micro_auc": 3e-3, "pr_auc": 3e-3}
+TOLERANCE: Final = 1e-4
+#: Names whose meaning Keras chooses by the shape of an output.
+BY_SHAPE: Final = {"accuracy": "accuracy", "acc": "accuracy", "crossentropy": "crossentropy", "ce": "crossentropy"}
+
+
+def compiled_metrics(model: Any, outputs: Outputs, ending: str | None) -> dict[str, WeightedSum | None]:
+    """Return the names of a compiled model's metrics, with the functions of those that Edgetrain does not have.
+
+    Raises:
+        TaskInvalid: one is neither Edgetrain's nor a mean over examples.
+    """
+    found: dict[str, WeightedSum | None] = {}
+    for output, given in _given(model, outputs):
+        if isinstance(given, str) and given in BY_SHAPE:
+            is_binary = outputs.shapes[output][-1] == 1 or outputs.kind == "multilabel"
+            is_plain = len(outputs.names) == 1 and outputs.kind != "regression"
+            full = f"{'binary' if is_binary else 'categorical'}_{BY_SHAPE[given]}"
+            if is_plain:
+                found[given if BY_SHAPE[given] == "accuracy" else full] = None
+                continue
+            metric = keras.metrics.get(full)
+        else:
+            metric = _resolved(given)
+        name = _equal_metric(metric, outputs, ending) if len(outputs.names) == 1 else None
+        if name is not None:
+            found[given if isinstance(given, str) and SHORT_METRICS.get(given) == name else name] = None
+        else:
+            name = _own_name(metric, outputs.names[output] if len(outputs.names) > 1 else "")
+            found[name] = WeightedSum(name, outputs, [Term(output, _function_of(metric))])
+    return found
+
+
+def _given(model: Any, outputs: Outputs) -> Iterator[tuple[int, Any]]:
+    """Yield each metric with the position of its output. Test examples have no weights, so weighted metrics are plain ones."""
+    compiled = getattr(model, "_compile_metrics", None)
+    for given in () if compiled is None else (compiled._user_metrics, compiled._user_weighted_metrics):
+        by_output = outputs.for_each(given or None, "metrics") if len(outputs.names) > 1 else [given]
+        for output, metrics in enumerate(by_output):
+            yield from ((output, metric) for metric in tree.flatten(metrics) if metric is not None)
+
+
+def _resolved(given: Any) -> Any:
+    try:
+        metric = keras.metrics.get(given)
+    except ValueError as error:
+        raise TaskInvalid(f"the model is compiled with the metric {given!r}: expected one that Keras has") from error
+    if isinstance(metric, keras.Metric):
+        return metric
+    return keras.metrics.MeanMetricWrapper(metric, name=getattr(metric, "__name__", "metric"))
+
+
+def _equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | None:
+    """Return the name of Edgetrain's metric that has the same values, or None."""
+    named = getattr(metric, "_fn", None) if type(metric) is keras.metrics.MeanMetricWrapper else type(metric)
+    name = metric_named(getattr(named, "__name__", ""))
+    if name is None or not named.__module__.startswith("keras.") or not can_measure(outputs.kind, name):
+        return None
+    fresh = (
+        keras.metrics.MeanMetricWrapper(named)
+        if named is not type(metric)
+        else type(metric).from_config(metric.get_config())
+    )
+    labels, logits = _sample(outputs)
+    # Thresholds are for probabilities, also if the model leaves them to its loss.
+    is_threshold = not isinstance(metric, keras.metrics.MeanMetricWrapper) and not getattr(
+        metric, "_from_logits", False
+    )
+    usual = "softmax" if outputs.kind == "classification" and logits.shape[-1] > 1 else "sigmoid"
+    activation = ending or (usual if is_threshold else None)
+    answers = logits if outputs.kind == "regression" else keras.activations.get(activation)(logits)
+    try:
+        fresh.update_state(outputs.truths(labels)[0], answers)
+    except (
+        ValueError,
+        tf.errors.InvalidArgumentError,
+    ):  # Keras cannot apply it to such labels, such as a recall to class numbers
+        return name if _has_defaults(metric) else None
+    wanted = float(np.mean(fresh.result()))
+    candidates = [one for one in (name, f"micro_{name}", f"pr_{name}") if one in METRICS]
+    values = measured(outputs.kind, candidates, labels, logits)
+    return next(
+        (
+            one
+            for one in candidates
+            if abs(values[one] - wanted) <= TOLERANCES.get(one, TOLERANCE) * max(1, abs(wanted))
+        ),
+        None,
+    )
+
+
+def _has_defaults(metric: Any) -> bool:
+    return type(metric) is keras.metrics.MeanMetricWrapper or bool(
+        metric.get_config() == type(metric)(name=metric.name).get_config()
+    )
+
+
+def _sample(outputs: Outputs) -> tuple[Any, Any]:
+    """Return labels of unequal frequency, and logits or numbers that predict them to an unequal degree."""
+    rng, size = np.random.default_rng(SEED), outputs.shapes[0][-1]
+    noise, spread = rng.standard_normal((2, EXAMPLES, size), np.float32), np.linspace(1, -1, size, dtype=np.float32)
+    logits = (1 + spread / 2) * noise[0] - spread
+    if outputs.kind == "regression":
+        return np.abs(logits + noise[1]), np.abs(logits)
+    if outputs.kind == "multilabel":
+        return (logits + noise[1] > spread).astype(np.int32), logits
+    return (logits + noise[1]).argmax(1) if size > 1 else (logits + noise[1] > 0).astype(np.int32)[:, 0], logits
+
+
+def _function_of(metric: Any) -> Any:
+    if not isinstance(metric, keras.metrics.MeanMetricWrapper):
+        raise TaskInvalid(
+            f"the model is compiled with the metric {metric.name} ({type(metric).__name__}), which Edgetrain cannot compute with these "
+            "settings or outputs: expected one of docs/tasks.md, or a function that returns a number for each example"
+        )
+    name = metric_named(getattr(metric._fn, "__name__", "")) if metric._fn.__module__.startswith("keras.") else None
+    if name is not None and name.endswith("categorical_accuracy"):
+        return partial(_is_among_the_first, metric._fn_kwargs.get("k", TOP if "top_k" in name else 1))
+    return lambda truth, answers: metric._fn(truth, answers, **metric._fn_kwargs)
+
+
+def _is_among_the_first(count: int, truth: Any, answers: Any) -> Any:
+    """Return Keras's top-k accuracy of each example, with operators that LiteRT has."""
+    flags = truth if truth.shape == answers.shape else one_hot(truth, answers.shape[-1])
+    higher = tf.cast(answers > tf.reduce_sum(flags * answers, -1, keepdims=True), tf.float32)
+    return tf.cast(tf.reduce_sum(higher, -1) < count, tf.float32)
+
+
+def _own_name(metric: Any, output: str) -> str:
+    """Return a name whose ending shows in which direction the metric gets better (`edgetrain.contracts.metrics`)."""
+    name = re.sub(r"\W+", "_", f"{output}_{metric.name}").strip("_").lower()
+    if find_metric(name) is not None and metric_named(name) is None:
+        return name
+    known = find_metric(metric_named(type(metric).__name__) or metric_named(metric.name) or "")
+    is_error = known.is_error if known else getattr(metric, "_direction", None) == "down"
+    return f"{name}_{'error' if is_error else 'share' if known and known.is_share else 'score'}"

@@ -1,0 +1,72 @@
+"""Translate a Keras optimiser into the settings of clients."""
+
+from collections.abc import Collection
+from typing import Any, Final
+
+from keras import optimizers
+
+from edgetrain.contracts import OPTIMIZERS, OptimizerName
+from edgetrain.errors import TaskInvalid
+
+NAMES: Final[dict[type, OptimizerName]] = {
+    optimizers.SGD: "sgd",
+    optimizers.Adam: "adam",
+    optimizers.AdamW: "adamw",
+    optimizers.RMSprop: "rmsprop",
+}
+#: Keras's name of a setting -> the field of `ClientSettings`.
+FIELDS: Final = {
+    **{name: name for name in ("learning_rate", "momentum", "nesterov", "weight_decay", "beta_1", "beta_2")},
+    "rho": "beta_2",
+    "epsilon": "optimizer_epsilon",
+    "global_clipnorm": "clip_norm",
+}
+#: Settings without an effect of their own.
+IDLE: Final = ("name", "ema_momentum", "ema_overwrite_frequency")
+INSTEAD: Final = {
+    "clipnorm": "global_clipnorm",
+    "clipvalue": "global_clipnorm",
+    "gradient_accumulation_steps": "a larger batch_size",
+}
+#: The digits that a float32, in which Keras keeps the learning rate, has of the number that was typed.
+DIGITS: Final = 6
+
+
+def client_settings(optimizer: Any, stated: Collection[str]) -> dict[str, Any]:
+    """Return the fields of `ClientSettings` that make a client's steps equal to the optimiser's. The task itself has `stated` some.
+
+    Raises:
+        TaskInvalid: clients lack the optimiser, or one of its settings.
+    """
+    name, compiled = NAMES.get(type(optimizer)), f"the model is compiled with the optimizer {type(optimizer).__name__}"
+    if name is None:
+        raise TaskInvalid(
+            f"{compiled}, which clients do not have: expected {', '.join(kind.__name__ for kind in NAMES)}"
+        )
+    if hasattr(optimizer, "_exclude_from_weight_decay"):
+        raise TaskInvalid(
+            f"{compiled} and exclude_from_weight_decay, which clients do not have: expected one weight_decay for all weights"
+        )
+    config, usual = optimizer.get_config(), type(optimizer)().get_config()
+    settings: dict[str, Any] = {"optimizer": name}
+    for key, value in config.items():
+        if key not in (*FIELDS, *IDLE) and value != usual[key]:
+            raise TaskInvalid(
+                f"{compiled} and {key}={value!r}, which clients do not have: expected {INSTEAD.get(key, f'{key}={usual[key]!r}')}"
+            )
+        if key in FIELDS and value is not None and value != OPTIMIZERS[name].get(FIELDS[key]):
+            settings[FIELDS[key]] = value
+    rate = settings.pop("learning_rate")
+    if isinstance(optimizer._learning_rate, optimizers.schedules.LearningRateSchedule) or callable(
+        optimizer._learning_rate
+    ):
+        if "learning_rate" not in stated:
+            raise TaskInvalid(
+                f"{compiled} and a schedule as learning_rate, but clients begin anew in each round: expected a number, and the run's "
+                "field client.schedule"
+            )
+    else:
+        settings["learning_rate"] = float(f"{rate:.{DIGITS}g}")
+    if "momentum" not in settings:
+        settings.pop("nesterov", None)
+    return settings

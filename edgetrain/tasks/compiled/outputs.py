@@ -1,0 +1,105 @@
+"""Apply Keras's losses and metrics, which take labels and outputs in Keras's formats, to those of a program."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from itertools import accumulate, pairwise
+from math import prod
+from typing import Any
+
+import tensorflow as tf
+from keras import tree
+
+from edgetrain.contracts import Kind
+from edgetrain.errors import TaskInvalid
+
+Tensor = Any
+Function = Callable[[Tensor, Tensor], Tensor]
+
+
+@dataclass(frozen=True)
+class Outputs:
+    """The outputs of a model: their `names` and `shapes` without the batch, and the `keys` if it returns a dict.
+
+    `is_sparse`: Keras gets classes as numbers, and not as a column for each.
+    """
+
+    names: tuple[str, ...]
+    shapes: tuple[tuple[int, ...], ...]
+    kind: Kind
+    keys: tuple[str, ...] = ()
+    is_sparse: bool = True
+
+    def split(self, rows: Tensor) -> list[Tensor]:
+        """Return each output's part of a batch whose rows have the numbers of all."""
+        if len(self.shapes) == 1:
+            return [rows]
+        ends = pairwise(accumulate(map(prod, self.shapes), initial=0))
+        return [
+            tf.reshape(rows[:, begin:end], [-1, *shape]) for (begin, end), shape in zip(ends, self.shapes, strict=True)
+        ]
+
+    def truths(self, labels: Tensor) -> list[Tensor]:
+        """Return a batch of labels as Keras expects them for each output."""
+        labels, classes = tf.cast(labels, tf.float32), self.shapes[0][-1]
+        if self.kind != "classification":
+            return self.split(labels)
+        if classes == 1:
+            return [labels[..., tf.newaxis]]
+        return [labels if self.is_sparse else one_hot(labels, classes)]
+
+    def for_each(self, given: Any, what: str) -> list[Any]:
+        """Return each output's entry of an argument of `compile`: one for all, a list, or a dict by name.
+
+        Raises:
+            TaskInvalid: it does not match the outputs.
+        """
+        if not tree.is_nested(given):
+            return [given] * len(self.names)
+        if isinstance(given, dict):
+            names = self.keys if self.keys and given.keys() <= set(self.keys) else self.names
+            if given.keys() <= set(names):
+                return [given.get(name) for name in names]
+        elif len(given) == len(self.names):
+            return list(given)
+        raise TaskInvalid(
+            f"the model is compiled with {what}={given!r}: expected an entry for each output ({', '.join(self.names)})"
+        )
+
+
+@dataclass(frozen=True)
+class Term:
+    """A function of the labels and the values of one output, by its position, and the function's weight in a sum."""
+
+    output: int
+    function: Function
+    weight: float = 1.0
+
+
+class WeightedSum:
+    """A task's loss or metric that is made of Keras's."""
+
+    def __init__(self, name: str, outputs: Outputs, terms: Sequence[Term]) -> None:
+        self.__name__, self.outputs, self._terms = name, outputs, terms
+
+    def __call__(self, labels: Tensor, answers: Tensor) -> Tensor:
+        """Return the value of each example, or of each of its steps if the model has one output."""
+        truths, parts = self.outputs.truths(labels), self.outputs.split(answers)
+        values = [
+            term.weight * _of_each(term.function, truths[term.output], parts[term.output]) for term in self._terms
+        ]
+        if len(parts) > 1:
+            values = [tf.reduce_mean(tf.reshape(value, [value.shape[0], -1]), 1) for value in values]
+        return sum(values[1:], values[0])
+
+
+def one_hot(labels: Tensor, classes: int) -> Tensor:
+    """Return a column for each class, with operators that XNNPACK has."""
+    return tf.nn.relu(1.0 - tf.abs(labels[..., tf.newaxis] - tf.constant([float(number) for number in range(classes)])))
+
+
+def _of_each(function: Function, truth: Tensor, answers: Tensor) -> Tensor:
+    """Call a function for a batch. One that returns the batch's mean is called for each example."""
+    values = tf.cast(function(truth, answers), tf.float32)
+    if values.shape.rank:
+        return values
+    return tf.stack([function(truth[at : at + 1], answers[at : at + 1]) for at in range(answers.shape[0])])

@@ -1,0 +1,79 @@
+"""Complete a task with what its model was compiled with. What the task states itself has priority."""
+
+from collections.abc import Collection
+from dataclasses import replace
+from typing import Any
+
+from pydantic import ValidationError
+
+from edgetrain.contracts import ClientSettings, Kind
+from edgetrain.errors import TaskInvalid
+from edgetrain.federated.input_sentences import sentence_of
+from edgetrain.tasks.base import COMPILE, Task
+from edgetrain.tasks.compiled.losses import CompiledLoss, compiled_loss
+from edgetrain.tasks.compiled.metrics import compiled_metrics
+from edgetrain.tasks.compiled.optimizers import NAMES, client_settings
+from edgetrain.tasks.compiled.outputs import Outputs
+from edgetrain.tasks.kinds import LOSSES, is_stated
+from edgetrain.tasks.model_shapes import functional
+
+
+def outputs_of(model: Any, kind: Kind = "regression") -> Outputs:
+    """Return the outputs of a functional model."""
+    structure, names = getattr(model, "_outputs_struct", None), getattr(model, "output_names", None) or ("output",)
+    shapes = tuple(tuple(output.shape[1:]) for output in model.outputs)
+    return Outputs(tuple(names), shapes, kind, tuple(sorted(structure)) if isinstance(structure, dict) else ())
+
+
+def compiled_attributes(
+    task: type[Task], model: Any, outputs: Outputs, ending: str | None, stated: Collection[str]
+) -> dict[str, Any]:
+    """Return the task's `metrics`, with their functions, its `client`, and their `origins`.
+
+    `stated` are the attributes and the client's fields that the task sets itself.
+
+    Raises:
+        TaskInvalid: a metric or a setting of the optimiser is not supported.
+    """
+    attributes: dict[str, Any] = {}
+    used: list[str] = []
+    if "metrics" not in stated and (metrics := compiled_metrics(model, replace(outputs, kind=task.kind), ending)):
+        attributes |= {"metrics": tuple(metrics), **{name: own for name, own in metrics.items() if own is not None}}
+        used.append("metrics")
+    optimizer = getattr(model, "optimizer", None)
+    if optimizer is not None and ("optimizer" not in stated or NAMES.get(type(optimizer)) == task.client.optimizer):
+        settings = {name: value for name, value in client_settings(optimizer, stated).items() if name not in stated}
+        try:
+            ClientSettings(**settings)
+        except ValidationError as error:
+            raise TaskInvalid(f"the model's optimizer: {sentence_of(error, ClientSettings)}") from error
+        own = {name: getattr(task.client, name) for name in ClientSettings.model_fields.keys() & set(stated)}
+        attributes["client"] = task.client.changed(settings | own)
+        used += settings
+    return attributes | {"origins": {**task.origins, **dict.fromkeys(used, COMPILE)}}
+
+
+def loss_attributes(compiled: CompiledLoss) -> dict[str, Any]:
+    """Return the attributes of a task with this loss."""
+    return {"loss": compiled.loss, "kind": compiled.outputs.kind, "compiled_loss": compiled}
+
+
+def with_compiled(task: Task, model: Any, ending: str | None) -> Task:
+    """Return a task that is a class with the settings of one of its models. Its kind and its first metrics stay.
+
+    Raises:
+        TaskInvalid: a setting is not supported, or the loss is for another kind of task.
+    """
+    kind, outputs = type(task), outputs_of(functional(model, task.x.shape), task.kind)
+    stated = {*task.client.model_fields_set, *(name for name in ("loss", "metrics") if is_stated(kind, name))}
+    compiled = None if "loss" in stated else compiled_loss(model, outputs, ending, task.kind)
+    if compiled is not None:
+        if isinstance(compiled.loss, str) and (LOSSES[compiled.loss] == "regression") != (task.kind == "regression"):
+            raise TaskInvalid(
+                f"the model is compiled with {compiled.loss}, and the task's kind is {task.kind}: expected another kind or loss"
+            )
+        task, outputs = task.changed(**loss_attributes(compiled), origins={"loss": COMPILE}), compiled.outputs
+    attributes = compiled_attributes(type(task), model, outputs, ending, stated)
+    return task.changed(
+        **{**attributes, "metrics": tuple(dict.fromkeys((*task.metrics, *attributes.get("metrics", ()))))}
+    )

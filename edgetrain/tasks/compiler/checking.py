@@ -1,0 +1,191 @@
+"""Check that a program predicts and trains as the user's Keras model does. Importing this module imports TensorFlow."""
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Final, cast
+
+import keras
+import numpy as np
+import numpy.typing as npt
+import tensorflow as tf
+
+from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
+from edgetrain.errors import EdgetrainError, ProgramInvalid, TaskInvalid
+from edgetrain.runtime.engines import engine_of
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.tasks.calls import reason_of
+from edgetrain.tasks.compiler.differentiating.added_losses import summing
+from edgetrain.tasks.compiler.differentiating.noise import CONSTANT
+from edgetrain.tasks.compiler.differentiating.settings import own_layers
+from edgetrain.tasks.compiler.examples import random_examples, random_labels
+from edgetrain.tasks.compiler.lowering import title_of
+from edgetrain.tasks.compiler.reference import METHODS, Reference, Step
+from edgetrain.tasks.compiler.variables import program_weights
+
+Array = npt.NDArray[Any]
+Arrays = Mapping[str, Array]
+#: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0.
+TOLERANCE: Final = 0.005
+FLOOR: Final = 1e-5
+#: A step is measured as a difference of weights, which loses this fraction of their norm.
+LOST: Final = 2.0**-22
+#: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
+#: digits (by NUDGE), in one of TRIALS. In a deep network with ReLUs and BatchNormalization, that is some percent.
+TIMES: Final = 3.0
+NUDGE: Final = 2.0**-21
+TRIALS: Final = 4
+#: Keras's cross-entropies clip less likely labels, and have no gradient for them.
+UNLIKELY: Final = 1e-4
+SEED: Final = 11
+#: Examples in the batch that is shorter than the program's.
+FEW: Final = 7
+
+
+def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
+    """Compare a program, in each engine, with `predict` and with `train_on_batch` on a full and on a short batch of random examples.
+
+    Raises:
+        TaskInvalid: the model does something that programs do not; the message names it.
+        ProgramInvalid: the results differ for another reason, such as a conversion that lost weights.
+    """
+    spec = spec.model_copy(update={"class_weight": None})  # hosts turn it into weights of examples
+    engines = [TrainingProgram(program, spec, name) for name in dict.fromkeys(("litert", engine_of(spec)))]
+    rng, weights = np.random.default_rng(SEED), program_weights(reference.ready)
+    x = random_examples(rng, reference.ready, spec, spec.program_batch)
+    labels = random_labels(rng, spec, engines[0].classes)
+    with _blaming(reference, *_suspects(reference, "predict_step")):
+        _check_answers(engines, reference, weights, x, labels)
+    factors = rng.uniform(0.2, 2, (len(x), *spec.steps)).astype(np.float32) if spec.weighted else None
+    for count in sorted({len(x), min(FEW, max(1, len(x) - 1))}, reverse=True):
+        with _blaming(reference, *_suspects(reference, *METHODS, is_short=count < len(x))):
+            likely = _likely(reference, spec, x[:count], labels[:count])
+            _check_step(engines, reference, weights, x[:count], likely, None if factors is None else factors[:count])
+
+
+def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float] | None = None) -> None:
+    """Raise `ProgramInvalid` if a value differs from Keras's by more than TOLERANCE, and the `more` that is allowed for it."""
+    for name, expected in wanted.items():
+        apart, size = _norm(actual[name] - expected), _norm(expected)
+        if not apart <= TOLERANCE * size + FLOOR + (more or {}).get(name, 0):
+            raise ProgramInvalid(
+                f"{what}: {name} differs from Keras's result by {apart:.3g}, at a magnitude of {size:.3g}"
+            )
+
+
+def _check_answers(
+    engines: list[TrainingProgram], reference: Reference, weights: Arrays, x: Array, labels: Array
+) -> None:
+    spec, wanted = engines[0].spec, reference.predict(x)
+    for engine in engines:
+        logits = engine.infer(weights, x)
+        answers = np.asarray(keras.activations.get(reference.loss.ending)(logits))
+        compare("infer of the program", {"the output": answers}, {"the output": wanted})
+    truth = tf.constant(labels, tf.float32)
+    own = {name: np.mean(reference.ready.own_metrics[name](truth, tf.constant(logits))) for name in spec.own_metrics}
+    compare(
+        "metrics of the program",
+        {name: np.asarray(value) for name, value in engines[0].measure(labels, logits).items()},
+        own,
+    )
+
+
+def _check_step(
+    engines: list[TrainingProgram],
+    reference: Reference,
+    weights: Arrays,
+    x: Array,
+    labels: Array,
+    factors: Array | None,
+) -> None:
+    y = {engines[0].spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
+    wanted, nudge = reference.step(x, labels, factors), np.random.default_rng(SEED)
+    allowed = {name: LOST * _norm(weight) for name, weight in weights.items()}
+    for engine in engines:
+        outcome = engine.train_on(
+            weights, x, y, ClientSettings(), [(np.arange(len(x)), 1.0)], draws=cast("Any", _Constant())
+        )
+        falls = {name: weights[name] - outcome.weights[name] for name in weights}
+        _compare_steps(falls, wanted, allowed, lambda: reference.step(x, labels, factors, nudge, NUDGE))
+        if wanted.loss is not None:
+            compare("loss of the program", {"loss": np.asarray(outcome.loss)}, {"loss": np.asarray(wanted.loss)})
+
+
+def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudged: Callable[[], Step]) -> None:
+    """Compare a program's step with Keras's. While they differ, measure Keras's own rounding, and widen `allowed` by it."""
+    for trial in range(TRIALS + 1):
+        try:
+            return compare("gradients of the program", falls, wanted.falls, allowed)
+        except ProgramInvalid:
+            if trial == TRIALS:
+                raise
+        for name, other in nudged().falls.items():
+            allowed[name] = max(allowed[name], TIMES * _norm(other - wanted.falls[name]))
+    return None
+
+
+def _likely(reference: Reference, spec: TaskSpec, x: Array, labels: Array) -> Array:
+    """Replace the labels that a model with probabilities as output takes for impossible by its predictions."""
+    if reference.loss.ending is None:
+        return labels
+    chances = reference.predict(x, training=True)
+    if chances.size == labels.size:
+        chances = chances.reshape(labels.shape)
+        return np.where(np.abs(labels - chances) > 1 - UNLIKELY, 1 - labels, labels)
+    own = np.take_along_axis(chances, labels[..., None], -1)[..., 0]
+    return np.where(own < UNLIKELY, chances.argmax(-1), labels) if spec.kind == "classification" else labels
+
+
+def _suspects(reference: Reference, *methods: str, is_short: bool = False) -> tuple[str | None, bool]:
+    """Return a sentence about what may make the model differ from its program, and whether that may also raise errors in Keras."""
+    model = reference.model
+    if overridden := reference.overridden(*methods):
+        return (
+            f"class {type(model).__name__} has its own {' and '.join(overridden)}, which clients cannot run, and its results differ from "
+            "those of Keras's: expected a loss function, class_weight or sample_weight instead"
+        ), True
+    if is_short and (sums := summing(reference.ready, layers := own_layers(reference.ready))):
+        named = ", ".join(title_of(layer) for layer in layers if id(layer) in sums)
+        return (
+            f"{named} calls add_loss with a value that a short batch cannot reproduce: expected a mean or a sum over the examples",
+            False,
+        )
+    if "train_step" in methods and reference.compiled is not None:
+        return (
+            "the loss that the model is compiled with is not a mean of a loss for each example, computed from logits or from a final "
+            "softmax or sigmoid: expected such a loss, or the task's own `loss`"
+        ), True
+    if "train_step" not in methods and reference.is_copied:
+        return (
+            "a copy of the model gives other results, because its config is incomplete: expected a function that builds the model",
+            False,
+        )
+    return None, False
+
+
+@contextmanager
+def _blaming(reference: Reference, suspect: str | None, may_raise: bool) -> Iterator[None]:
+    """Name the suspect in an error about different results."""
+    try:
+        yield
+    except ProgramInvalid as error:
+        if suspect is None:
+            raise
+        raise TaskInvalid(f"{suspect} ({error})") from error
+    except EdgetrainError:
+        raise
+    except Exception as error:
+        cause = reason_of(error).splitlines()[0]
+        raise TaskInvalid(
+            f"{suspect} ({cause})" if may_raise else f"Keras cannot run model {reference.model.name!r}: {cause}"
+        ) from error
+
+
+class _Constant:
+    """Takes the place of a client's random numbers."""
+
+    def random(self, *, dtype: object, out: Array) -> None:  # noqa: ARG002 (NumPy's signature)
+        out[...] = CONSTANT
+
+
+def _norm(values: Array) -> float:
+    return float(np.linalg.norm(np.ravel(values).astype(np.float64)))

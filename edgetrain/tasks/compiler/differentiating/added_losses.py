@@ -1,0 +1,92 @@
+"""Exclude a batch's padding from the losses that layers add with `add_loss`.
+
+The padding is made copies of the first example. With L the layer's loss for this batch, F that for a batch of only such copies, and s the
+share of real examples, their sum is L - (1 - s) F, and their mean is that divided by s.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from typing import Any, Final
+from unittest.mock import patch
+
+import numpy as np
+import tensorflow as tf
+from keras import Layer, StatelessScope, tree
+
+from edgetrain.tasks.compiler.differentiating.copying import Tensor
+from edgetrain.tasks.compiler.differentiating.noise import constant_noise
+
+#: A sum over twice the examples is twice as large, and a mean is equal. This is between them.
+BETWEEN: Final = 1.5
+SEED: Final = 23
+
+
+def filled(x: Tensor, examples: Tensor) -> Tensor:
+    """Replace padding by the first example: for zeros some layers return NaN. `examples` [batch] is 1 for an example and 0 for padding."""
+    return tf.where(tf.reshape(examples > 0, [-1] + [1] * (len(x.shape) - 1)), x, x[:1])
+
+
+def summing(model: Any, own_layers: Sequence[Any]) -> dict[int, list[bool]]:
+    """Return for each of these layers that adds losses, by its identity, which of them are sums over the examples, and not means."""
+    if not own_layers:
+        return {}
+    x = np.random.default_rng(SEED).random((2, *model.inputs[0].shape[1:]), np.float32)
+    with tf.init_scope():
+        once, twice = (_added(model, own_layers, np.concatenate([x] * times)) for times in (1, 2))
+    return {
+        key: [abs(two) > BETWEEN * abs(one) for one, two in zip(values, twice[key], strict=True)]
+        for key, values in once.items()
+        if values
+    }
+
+
+def of_examples(layer: Any, sums: Sequence[bool], examples: Tensor) -> Callable[..., Any]:
+    """Return a replacement of the layer's `call` whose added losses are those of the examples alone."""
+    call = layer.call
+
+    def changed(arguments: Any, flags: Tensor) -> Any:
+        def one(value: Any) -> Any:
+            is_batch = tf.is_tensor(value) and value.dtype.is_floating and value.shape[:1] == examples.shape
+            return filled(value, flags) if is_batch else value
+
+        return tree.map_structure(one, arguments)
+
+    def replacement(*args: Any, **kwargs: Any) -> Any:
+        with _collected(layer) as whole:
+            answer = call(*changed(args, examples), **kwargs)
+        with _collected(layer) as copies, patch.object(Layer, "add_loss", lambda *_: None):
+            call(*changed(args, tf.zeros_like(examples)), **kwargs)
+        share = tf.maximum(tf.reduce_sum(examples), 1.0) / examples.shape[0]
+        for loss, of_copies, is_sum in zip(whole, copies, sums, strict=True):
+            layer.add_loss((loss - (1 - share) * of_copies) / (1.0 if is_sum else share))
+        return answer
+
+    return replacement
+
+
+def _added(model: Any, own_layers: Sequence[Any], x: Any) -> dict[int, list[float]]:
+    """Return the losses that each layer adds in its first call."""
+    added: dict[int, list[float]] = {}
+
+    def recording(layer: Any, call: Callable[..., Any]) -> Callable[..., Any]:
+        def replacement(*args: Any, **kwargs: Any) -> Any:
+            with _collected(layer) as losses:
+                answer = call(*args, **kwargs)
+            added.setdefault(id(layer), [*map(float, losses)])
+            return answer
+
+        return replacement
+
+    with ExitStack() as stack, constant_noise(), StatelessScope():
+        for layer in own_layers:
+            stack.enter_context(patch.object(layer, "call", recording(layer, layer.call)))
+        model(x, training=True)
+    return added
+
+
+@contextmanager
+def _collected(layer: Any) -> Iterator[list[Tensor]]:
+    """Collect the losses that a layer adds, instead of adding them."""
+    losses: list[Tensor] = []
+    with patch.object(layer, "add_loss", lambda loss: losses.append(tf.reduce_sum(loss))):
+        yield losses

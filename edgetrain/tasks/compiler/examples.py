@@ -1,0 +1,112 @@
+"""Make random examples that a model accepts, and find the inputs that it uses as ids or as padding.
+
+Importing this module imports TensorFlow.
+"""
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from math import prod
+from typing import Any
+from unittest.mock import patch
+
+import numpy as np
+import numpy.typing as npt
+from keras import Model, layers
+from keras.src.backend import get_keras_mask
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.tasks.compiler.built_programs import Ids
+from edgetrain.tasks.compiler.differentiating.settings import layers_within, own_layers
+from edgetrain.tasks.compiler.lowering import title_of
+
+
+def ids_of(model: Any) -> tuple[Ids, ...]:
+    """Return the numbers of an example that embeddings get unchanged. The model is called with their positions as values."""
+    embeddings = _of_kind(model, layers.Embedding)
+    if not embeddings:
+        return ()
+    shape, seen = model.inputs[0].shape[1:], dict[int, list[npt.NDArray[Any]]]()
+
+    def recording(at: int, call: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        def replacement(inputs: Any) -> Any:
+            seen.setdefault(at, []).append(np.asarray(inputs).reshape(-1))
+            return call(inputs * 0)
+
+        return replacement
+
+    places = np.arange(prod(shape), dtype=np.float32).reshape(1, *shape)
+    with ExitStack() as stack:
+        for at, layer in enumerate(embeddings):
+            stack.enter_context(patch.object(layer, "call", recording(at, layer.call)))
+        for x in (places, 2 * places + 1):
+            model(x, training=False)
+    found = []
+    for at, calls in seen.items():
+        first, second = np.split(np.concatenate(calls).astype(np.int64), 2)
+        if (second == 2 * first + 1).all() and 0 <= first.min() <= first.max() < places.size:
+            found.append(Ids(title_of(embeddings[at]), embeddings[at].input_dim, tuple(np.unique(first).tolist())))
+    return tuple(found)
+
+
+def is_masked(model: Any) -> bool:
+    """Return whether the model's output has a mask."""
+    if _padding_of(model) is None and not own_layers(model):
+        return False
+    return get_keras_mask(model(np.zeros((1, *model.inputs[0].shape[1:]), np.float32), training=False)) is not None
+
+
+def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count: int) -> npt.NDArray[np.float32]:
+    """Return numbers in the range that the model scales from, and whole ones where it takes ids. With a mask, examples end in padding."""
+    x, ids = _unscaled(model, rng.random((count, *spec.x.shape), np.float32)), ids_of(model)
+    rows = x.reshape(count, -1)
+    for one in sorted(ids, key=lambda one: -one.rows):
+        rows[:, one.places] = rng.integers(0, one.rows, (count, len(one.places)))
+    if not ids and (embeddings := _of_kind(model, layers.Embedding)):
+        x = np.floor(x * np.float32(max(1, min(layer.input_dim for layer in embeddings) - 1)))
+    if (padding := _padding_of(model)) is not None:
+        for example in x:
+            example[rng.integers(1, len(example) + 1) :] = padding
+    return x
+
+
+def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt.NDArray[Any]:
+    """Return labels for a batch, with as many different classes as possible; for a detector two objects in each picture."""
+    shape = (spec.program_batch, *spec.y[0].shape)
+    if spec.kind == "regression":
+        return rng.random(shape, np.float32)
+    if spec.kind != "detection":
+        count = classes if spec.kind == "classification" else 2
+        return (rng.permutation(max(prod(shape), count))[: prod(shape)] % count).reshape(shape)
+    objects = np.zeros(shape, np.float32)
+    objects[:, :, 0] = -1
+    for pictures, (low, high) in zip((objects[:, 0], objects[:, 1]), ((0.05, 0.45), (0.55, 0.95)), strict=True):
+        pictures[:, 0] = rng.integers(0, classes, len(pictures))
+        pictures[:, 1:5] = np.sort(rng.uniform(low, high, (len(pictures), 2, 2)), axis=1).reshape(-1, 4)
+    return objects
+
+
+def _unscaled(model: Any, x: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
+    """Stretch numbers from 0 to 1 to those that the model's first layer scales down. Nearly equal examples would make rounding matter."""
+    first = next((layer for layer in model.layers if not isinstance(layer, layers.InputLayer)), None)
+    if isinstance(first, Model):
+        return _unscaled(first, x)
+    if (
+        isinstance(first, layers.Rescaling)
+        and np.ndim(first.scale) == np.ndim(first.offset) == 0
+        and 0 < first.scale < 1
+    ):
+        return np.asarray(x * np.float32((1 - min(first.offset, 0)) / first.scale))
+    if isinstance(first, layers.Normalization) and not first.invert and first._build_input_shape[1:] == x.shape[1:]:
+        return np.asarray(np.asarray(first.mean) + (2 * x - 1) * np.sqrt(first.variance), np.float32)
+    return x
+
+
+def _padding_of(model: Any) -> float | None:
+    """Return the value that the model's layers mask, or None."""
+    values = [float(layer.mask_value) for layer in _of_kind(model, layers.Masking)]
+    values += [0.0 for layer in _of_kind(model, layers.Embedding) if layer.mask_zero]
+    return values[0] if values else None
+
+
+def _of_kind(model: Any, kind: type) -> list[Any]:
+    return [layer for layer in layers_within(model) if isinstance(layer, kind)]

@@ -1,0 +1,80 @@
+"""Build a task's Keras model, and derive from it what a conversion needs. Importing this module imports TensorFlow."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, Final
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import built_model
+from edgetrain.tasks.compiler import exporting, frozen_prefix, variables
+from edgetrain.tasks.compiler.building import INITIAL_SEED, task_spec
+from edgetrain.tasks.compiler.examples import is_masked
+from edgetrain.tasks.compiler.frozen_prefix import Halves
+from edgetrain.tasks.compiler.reference import Reference
+from edgetrain.tasks.models import last_operators, restore_endings
+
+#: Last operators of a layer without an activation.
+LINEAR: Final = {"Add", "AddV2", "BatchMatMulV2", "BiasAdd", "Conv2D", "Einsum", "MatMul"}
+
+
+@dataclass(frozen=True)
+class Prepared:
+    """A model that is ready for training, its `task.json`, its halves if it begins with frozen layers, and sentences for the user."""
+
+    task: Task
+    model: Any
+    spec: TaskSpec
+    halves: Halves | None
+    reference: Reference
+    remarks: tuple[str, ...]
+
+    @property
+    def learner(self) -> Any:
+        """Return the part of the model that a step computes."""
+        return self.model if self.halves is None else self.halves.head
+
+
+@contextmanager
+def prepared(task: Task, name: str) -> Iterator[Prepared]:
+    """Yield one of the task's models. Afterwards its layers are as before, because the builder may return the same ones again.
+
+    Raises:
+        TaskInvalid, LayerNotSupported: see `edgetrain.tasks.compiler.building.build_program`.
+    """
+    built = exporting.seeded(lambda: built_model(task, name), INITIAL_SEED)
+    try:
+        spec, halves = program_spec(built.task, name, built.ready)
+        exporting.check_answer(built.ready, spec)
+        compiled, remarks = getattr(built.task, "compiled_loss", None), []
+        if (
+            compiled
+            and compiled.wants_probabilities
+            and not built.ready.loss.ending
+            and {*last_operators(built.ready)} <= LINEAR
+        ):
+            compiled = None
+            remarks.append(
+                "the model returns logits, and its compiled loss expects probabilities: it is trained with from_logits=True"
+            )
+        reference = Reference(built.ready, spec, built.given, getattr(task, "original", None), compiled)
+        remarks += [
+            f"the model's own {method} is not used: the task's metrics are measured instead"
+            for method in reference.overridden("test_step", "compute_metrics")
+        ]
+        yield Prepared(built.task, built.ready, spec, halves, reference, tuple(remarks))
+    finally:
+        restore_endings(built.ready)
+
+
+def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:
+    """Return the `task.json` of the program for a Keras model of the task, and the model's halves if it begins with frozen layers."""
+    spec, halves = (
+        task_spec(task, name, variables.weight_specs(model), model.loss.given),
+        frozen_prefix.halves_of(model),
+    )
+    learner, masked = model if halves is None else halves.head, is_masked(model)
+    found = {"features": None if halves is None else halves.features, "constants": frozen_prefix.frozen_numbers(model)}
+    spec = spec.model_copy(update={**found, "masked": masked, "weighted": spec.weighted or masked})
+    return exporting.with_layers_of(learner, spec), halves

@@ -1,0 +1,161 @@
+"""Run the Keras model that the user gave, with Keras's own methods. A program has to give the same results.
+
+Importing this module imports TensorFlow.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, Final
+
+import keras
+import numpy as np
+import numpy.typing as npt
+import tensorflow as tf
+from keras import tree
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.tasks.compiled.losses import CompiledLoss, compiled_with
+from edgetrain.tasks.compiler.differentiating.noise import constant_noise
+from edgetrain.tasks.compiler.differentiating.settings import layers_within
+from edgetrain.tasks.compiler.losses import KerasLoss, keras_loss_of
+from edgetrain.tasks.compiler.variables import program_variables
+from edgetrain.tasks.models import parts_of, with_endings
+
+Array = npt.NDArray[Any]
+Tensor = Any
+#: Methods of a model that a subclass may change, and that programs do not call.
+METHODS: Final = ("train_step", "compute_loss", "predict_step")
+#: The least probability that has a logarithm in float32.
+TINY: Final = 1e-37
+
+
+@dataclass(frozen=True)
+class Step:
+    """A step of SGD with the learning rate 1: the loss without regularizers, if it is known, and by how much each weight fell."""
+
+    loss: float | None
+    falls: dict[str, Array]
+
+
+class Reference:
+    """The user's model next to the one that a program is built from. It is the same as before after every call."""
+
+    def __init__(
+        self, ready: Any, spec: TaskSpec, given: Any = None, original: Any = None, compiled: CompiledLoss | None = None
+    ) -> None:
+        """`ready` has the layers of `given`, which is the user's model or a copy of their `original`.
+
+        With `compiled`, the user's model learns with its own loss, otherwise with the task's.
+        """
+        given = ready if given is None else given
+        self.ready, self.model, self.compiled = ready, given if original is None else original, compiled
+        self.is_copied = original is not None
+        self.loss: KerasLoss = keras_loss_of(ready, spec)
+        self._steps = spec.steps if spec.weighted else ()
+        theirs = {id(ours): own for ours, own in zip(given.weights, self.model.weights, strict=True)}
+        self._variables = {name: theirs[id(variable)] for name, variable in program_variables(ready).items()}
+
+    def overridden(self, *methods: str) -> list[str]:
+        """Return those of these methods that the model's class defines itself."""
+        return [name for name in methods if getattr(type(self.model), name) is not getattr(keras.Model, name)]
+
+    def predict(self, x: Array, *, training: bool = False) -> Array:
+        """Return the model's output, as one row of numbers if it has several."""
+        with self._compiled():
+            parts = parts_of(self.model, x)
+            return np.asarray(
+                _joined(self.model(parts, training=True) if training else self.model.predict_on_batch(parts))
+            )
+
+    def step(
+        self,
+        x: Array,
+        labels: Array,
+        sample_weight: Array | None,
+        nudge: np.random.Generator | None = None,
+        size: float = 0,
+    ) -> Step:
+        """Return the result of `train_on_batch`. With `nudge`, inputs and weights are first changed by a relative `size`."""
+        with self._compiled() as losses:
+            if nudge is not None:
+                x = np.where(x == np.rint(x), x, x * (1 + size * nudge.standard_normal(x.shape, np.float32)))
+                for variable in self._variables.values():
+                    variable.assign(variable.numpy() * (1 + size * nudge.standard_normal(variable.shape, np.float32)))
+            before = {name: variable.numpy() for name, variable in self._variables.items()}
+            y: Any = labels.astype(np.float32)
+            if self.compiled is not None:
+                y = tree.pack_sequence_as(
+                    getattr(self.model, "_outputs_struct", 0), [*map(np.asarray, self.compiled.outputs.truths(y))]
+                )
+            if self.model.trainable_variables:
+                self.model.train_on_batch(parts_of(self.model, x), y, sample_weight)
+            falls = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
+            return Step(losses[0] if losses else None, falls)
+
+    @contextmanager
+    def _compiled(self) -> Iterator[list[float]]:
+        """Compile the model for one eager step, yield the list that receives its losses, and undo everything afterwards."""
+        model, losses = self.model, list[float]()
+        attributes = [(vars(one), dict(vars(one))) for one in layers_within(model) if isinstance(one, keras.Model)]
+        values = [(variable, variable.numpy()) for variable in (*model.variables, *model.metrics_variables)]
+        loss, loss_weights = compiled_with(model) if self.compiled is not None else (None, None)
+        if loss is not None and not tree.is_nested(loss) and len(outputs := getattr(model, "outputs", None) or ()) > 1:
+            loss = tree.map_structure(lambda _: loss, loss_weights if tree.is_nested(loss_weights) else outputs)
+        try:
+            keras.Model.compile(
+                model, keras.optimizers.SGD(1.0), loss, loss_weights, run_eagerly=True, jit_compile=False
+            )
+            own = _TaskLoss(self.loss, self._steps) if self.compiled is None else model._compile_loss
+            vars(model)["_compile_loss"] = _Recorded(own, losses)
+            # As `fit` does, pass weights only if there are any.
+            vars(model)["train_step"] = lambda data: type(model).train_step(
+                model, tuple(part for part in data if part is not None)
+            )
+            with with_endings(self.ready), constant_noise():
+                yield losses
+        finally:
+            for now, before in attributes:
+                now.clear()
+                now.update(before)
+            for variable, value in values:
+                variable.assign(value)
+
+
+class _Recorded:
+    """Takes the place of a model's compiled loss, and appends its values to a list."""
+
+    metrics = variables = ()
+    built = True
+
+    def __init__(self, loss: Any, values: list[float]) -> None:
+        self._loss, self._values = loss, values
+
+    def __call__(self, *arguments: Any) -> Tensor:
+        value = self._loss(*arguments)
+        self._values.append(float(value))
+        return value
+
+
+class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
+    """A task's loss for the output of the user's model. Keras applies masks and weights."""
+
+    def __init__(self, loss: KerasLoss, steps: tuple[int, ...]) -> None:
+        super().__init__()
+        self._loss, self._steps = loss, steps
+
+    def call(self, labels: Tensor, answers: Any) -> Tensor:
+        return self._loss.each(labels, _joined([*map(self._logits, tree.flatten(answers))]), self._steps)
+
+    def _logits(self, output: Tensor) -> Tensor:
+        if self._loss.ending is None:
+            return output
+        if (known := getattr(output, "_keras_logits", None)) is not None:
+            return known
+        others = 1.0 if self._loss.ending == "softmax" else tf.maximum(1 - output, TINY)
+        return tf.math.log(tf.maximum(output, TINY)) - tf.math.log(others)
+
+
+def _joined(outputs: Any) -> Tensor:
+    first, *others = parts = tree.flatten(outputs)
+    return tf.concat([tf.reshape(part, [len(part), -1]) for part in parts], 1) if others else first

@@ -1,0 +1,60 @@
+"""Export a published version for ONNX runtimes. Importing this module imports TensorFlow."""
+
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any, Final
+
+import keras
+import numpy as np
+import tensorflow as tf
+
+from edgetrain.contracts import TaskSpec
+from edgetrain.errors import ExtraMissing, ProgramInvalid
+from edgetrain.support.installation import extra_command
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.compiler.differentiating.settings import layers_within
+from edgetrain.tasks.keras_files import Weights, compare_outputs, keras_model, written
+from edgetrain.tasks.silence import quiet
+
+#: Packages with which Keras converts to ONNX, and the result is checked.
+CONVERTERS: Final = ("onnx", "onnxruntime", "tf2onnx")
+#: Name of the input in an ONNX file.
+INPUT: Final = "input"
+
+
+def save_onnx(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | None, path: Path) -> None:
+    """Write a version's model with its weights to `path`, an `.onnx` file, for any batch size. `frozen` is its `model.tflite`.
+
+    Raises:
+        ExtraMissing: the packages for the conversion are not installed.
+        UsageError: see `keras_model`.
+        ProgramInvalid: the file would not run, or give other results.
+    """
+    missing = next((name for name in CONVERTERS if find_spec(name) is None), None)
+    if missing is not None:
+        raise ExtraMissing(f"exporting to ONNX needs {missing}, which is not installed: {extra_command('tasks')}")
+    from onnxruntime import InferenceSession
+
+    example = keras.InputSpec(shape=(None, *spec.x.shape), dtype=spec.x.dtype, name=INPUT)
+    with quiet(), written(path) as fresh:
+        model = keras_model(task, spec, weights, frozen)
+        for layer in layers_within(
+            model
+        ):  # the converter would make inputs of the tensors that a layer such as Normalization keeps
+            vars(layer).update(
+                {
+                    name: value.numpy()
+                    for name, value in vars(layer).items()
+                    if isinstance(value, tf.Tensor) and hasattr(value, "numpy")
+                }
+            )
+        model(np.zeros((1, *spec.x.shape), spec.x.dtype))  # Keras exports only models that were called before
+        model.export(fresh, format="onnx", verbose=False, input_signature=[example])
+
+        def run(x: Any) -> Any:
+            try:
+                return InferenceSession(fresh).run(None, {INPUT: x})[0]
+            except Exception as error:  # ONNX Runtime's errors have no common class
+                raise ProgramInvalid(f"{path.name} is not written, because it would not run: {error}") from error
+
+        compare_outputs(path.name, run, model, spec, frozen)

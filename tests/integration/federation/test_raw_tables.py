@@ -1,0 +1,116 @@
+"""A table with words, gaps and dates is read alike by an import, a device and `predict`."""
+
+import csv
+import io
+import json
+import os
+import signal
+from contextlib import chdir
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import psutil
+import pytest
+from typer.testing import CliRunner
+
+import edgetrain
+from benchmarks.public_tables import TABLES, linear_score, own_score
+from edgetrain.cli.app import app
+from edgetrain.contracts import TaskSpec
+from edgetrain.device.data import DataFolder
+from edgetrain.errors import UsageError, WorkerKilled
+from edgetrain.federated.weights import decode
+
+RNG = np.random.default_rng(0)
+SMOKES = RNG.choice(["never", "former", "daily"], 300)
+PATIENTS = pd.DataFrame(
+    {
+        "patient_id": RNG.permutation(300),
+        "risk": np.where(SMOKES == "daily", "=high", "low"),
+        "age": np.where(RNG.random(300) < 0.1, np.nan, RNG.integers(20, 80, 300)),
+        "smokes": SMOKES,
+        "seen": pd.Timestamp("2023-01-01") + pd.to_timedelta(RNG.integers(0, 400, 300), "D"),
+        "ward": np.repeat(["north", "south"], 150),
+    }
+)
+
+
+@pytest.fixture(scope="module")
+def place(tmp_path_factory):
+    """Return a folder with `all.csv`, the generated `wards.py`, and a simulation in `out`; and its result."""
+    with chdir(folder := tmp_path_factory.mktemp("wards")):
+        PATIENTS.to_csv("all.csv", index=False)
+        data = edgetrain.DataOptions(csv="all.csv", client_column="ward", label_column="risk", test_last=True)
+        return folder, edgetrain.simulate("wards", data=data, folder="out", progress=False, processes=1)
+
+
+def test_one_file_is_enough_and_the_result_names_what_was_left_out(place):
+    _, result = place
+    assert result.history["accuracy"][-1] == 1
+    assert [update.client for update in result.run.rounds[0].updates] == ["north", "south"]
+    assert result.run.notes == ("Skipped the column patient_id: all.csv",)
+
+
+def test_a_device_makes_the_examples_of_the_import(place, tmp_path):
+    folder, _ = place
+    PATIENTS[:120].iloc[:, ::-1].to_csv(tmp_path / "mine.csv", sep=";", decimal=",", index=False)
+    spec = TaskSpec.model_validate_json(next(folder.glob("out/models/models/*/*/task.json")).read_bytes())
+    said, stored = [], decode(next(folder.glob("out/data/**/clients/north.safetensors")).read_bytes())
+    x, y = DataFolder(tmp_path, said.append).examples(spec)
+    np.testing.assert_array_equal(x, stored["x"])
+    np.testing.assert_array_equal(y["y"], stored["y"])
+    assert said == ["Skipped the column ward: mine.csv", "Skipped the column patient_id: mine.csv"]
+
+
+def test_new_rows_need_no_labels_and_may_have_a_new_category(place, tmp_path):
+    folder, result = place
+    (new := tmp_path / "new.csv").write_text("seen,smokes,age\n1 Mar 2024,Daily,\n,never,40\n2024-03-02,pipe,50\n")
+    words = ["predict", str(folder / "out"), "--csv", str(new)]
+    printed = CliRunner().invoke(app, words)
+    names, *rows = csv.reader(io.StringIO(printed.stdout))
+    assert (names, [row[:2] for row in rows[:2]]) == (
+        ["line", "prediction", "'=high", "low"],
+        [["2", "'=high"], ["3", "low"]],
+    )
+    assert "(pipe): new.csv, line 4" in printed.stderr
+    document = json.loads(CliRunner().invoke(app, [*words, "--json"]).stdout)
+    np.testing.assert_allclose(document["values"], result.predict(pd.read_csv(new)).values)
+    assert len(document["notes"]) == 2
+    assert result.predict(PATIENTS).classes == tuple(PATIENTS["risk"])
+    with pytest.raises(UsageError, match="there is no column smokes"):
+        edgetrain.predict(folder / "out", PATIENTS.drop(columns="smokes"))
+
+
+def test_a_data_frame_gives_the_task_of_its_file(place, tmp_path):
+    with chdir(tmp_path):
+        edgetrain.simulate(
+            "wards",
+            data=PATIENTS,
+            test=PATIENTS[:20],
+            client_column="ward",
+            label_column="risk",
+            rounds=1,
+            progress=False,
+        )
+    assert (tmp_path / "wards.py").read_text() == (place[0] / "wards.py").read_text()
+
+
+def test_a_killed_worker_ends_in_a_sentence():
+    def kill(_):
+        for child in psutil.Process().children():
+            if "LokyProcess" in " ".join(child.cmdline()):
+                child.send_signal(signal.SIGKILL)
+
+    with pytest.raises(WorkerKilled, match=r"a process that trains clients was killed.* memory"):
+        edgetrain.simulate("digits", model="mlp", rounds=20, on_round=kill, progress=False, processes=1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", TABLES)
+def test_a_public_table_is_within_two_points_of_a_linear_model(name):
+    table = TABLES[name]
+    path = Path(os.environ.get("EDGETRAIN_DATASETS", ""), table.path).absolute()
+    if "EDGETRAIN_DATASETS" not in os.environ or not path.exists():
+        pytest.skip(f"needs {table.path} in the folder EDGETRAIN_DATASETS (benchmarks/README.md)")
+    assert np.mean([own_score(table, path, seed) - linear_score(table, path, seed)[0] for seed in range(5)]) >= -0.02

@@ -1,0 +1,82 @@
+"""The clients' optimisers and their settings, beside Keras's."""
+
+import keras
+import numpy as np
+import pytest
+from keras import optimizers
+
+from edgetrain import keys
+from edgetrain.contracts import ClientOverrides, ClientSettings
+from edgetrain.errors import TaskInvalid
+from edgetrain.federated.weights import decode
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.tasks.compiled.optimizers import client_settings
+from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.digits import Digits
+from edgetrain.tasks.keras_files import keras_model
+
+
+@pytest.mark.parametrize(
+    ("kind", "settings"),
+    [
+        (optimizers.SGD, {"weight_decay": 0.5}),
+        (optimizers.SGD, {"momentum": 0.9}),
+        (optimizers.SGD, {"momentum": 0.8, "nesterov": True, "weight_decay": 0.1, "global_clipnorm": 0.1}),
+        (optimizers.Adam, {"beta_1": 0.5, "beta_2": 0.9, "epsilon": 1e-3}),
+        (optimizers.AdamW, {"epsilon": 1e-4}),
+        (optimizers.AdamW, {"epsilon": 1e-4, "weight_decay": 2.0}),
+        (optimizers.RMSprop, {}),
+        (optimizers.RMSprop, {"rho": 0.7, "momentum": 0.5}),
+    ],
+)
+def test_a_client_trains_as_fit_does(kind, settings):
+    built, rng = load_or_build(Digits(), "mlp"), np.random.default_rng(0)
+    base = decode(built.files[keys.WEIGHTS_FILE])
+    x, y = rng.random((70, *built.spec.x.shape), np.float32), rng.integers(0, 10, 70)
+    model = keras_model(Digits(), built.spec, base)
+    model.compile(
+        kind(0.01, **settings), keras.losses.SparseCategoricalCrossentropy(from_logits=True), run_eagerly=True
+    )
+    own = ClientSettings(epochs=2, batch_size=32, shuffle=False, **client_settings(model.optimizer, ()))
+    trained = (
+        TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec)
+        .train(base, x, {"y": y}, own, rng, deadline=None)
+        .weights
+    )
+    for rows in np.split(np.arange(70), [32, 64]) * 2:
+        model.train_on_batch(x[rows], y[rows])
+    for name, wanted in zip(trained, model.get_weights(), strict=True):
+        np.testing.assert_allclose(trained[name], wanted, atol=2e-5, err_msg=name)
+
+
+def _excluding():
+    optimizer = optimizers.AdamW()
+    optimizer.exclude_from_weight_decay(var_names=["bias"])
+    return optimizer
+
+
+@pytest.mark.parametrize(
+    ("make", "named"),
+    [
+        (optimizers.Nadam, "optimizer Nadam, which clients do not have"),
+        (type("Mine", (optimizers.SGD,), {}), "optimizer Mine"),
+        (lambda: optimizers.Adam(amsgrad=True), "amsgrad=True"),
+        (lambda: optimizers.Adam(clipnorm=1), "clipnorm=1, which clients do not have: expected global_clipnorm"),
+        (lambda: optimizers.SGD(use_ema=True), "use_ema=True"),
+        (lambda: optimizers.SGD(optimizers.schedules.CosineDecay(0.1, 10)), "a schedule as learning_rate"),
+        (_excluding, "exclude_from_weight_decay"),
+    ],
+)
+def test_what_clients_lack_is_refused_by_name(make, named):
+    with pytest.raises(TaskInvalid, match=named):
+        client_settings(make(), ())
+
+
+def test_a_run_keeps_the_settings_that_it_leaves_out_unless_they_are_for_another_optimizer():
+    task = ClientSettings(momentum=0.9, nesterov=True, weight_decay=0.1)
+    assert ClientOverrides(learning_rate=0.5).over(task).of_optimizer == task.of_optimizer
+    adam = ClientOverrides(optimizer="adam").over(task)
+    assert (adam.momentum, adam.nesterov, adam.weight_decay, adam.unusable) == (None, None, 0.1, None)
+    assert ClientOverrides(momentum=0).over(task).unusable is None
+    assert "expected the optimizer sgd or rmsprop" in ClientOverrides(momentum=0.5).over(adam).unusable
+    assert "expected a momentum" in ClientSettings(nesterov=True).unusable
