@@ -66,7 +66,7 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
         for survey in surveys:
             survey.add(table, table.place(survey.name, "the columns of the first table, or --ignore-column"))
     if not labels.values:
-        raise DataFileInvalid("the tables have no rows with labels: expected at least one")
+        raise DataFileInvalid(f"no row has a value in {labels.name or 'a column of labels'}: expected at least one")
     proposals = {survey.name: survey.proposal() for survey in surveys}
     left_out |= {name: reason for name, reason in proposals.items() if isinstance(reason, str)}
     columns = [column for column in proposals.values() if not isinstance(column, str)]

@@ -17,7 +17,8 @@ from edgetrain.text.numbers import Cell, number_in
 TOP: Final = 100
 #: pandas' name for an index without a name.
 INDEX: Final = re.compile(r"__index_level_\d+__|Unnamed: \d+(\.\d+)*")
-#: Control characters, which occur only in binary files.
+#: Control characters. A file with a larger share of them is binary.
+BINARY: Final = 0.02
 CONTROL: Final = re.compile(r"[\x00-\x08\x0e-\x1a]")
 
 
@@ -49,7 +50,8 @@ def chosen_sheet(where: str, sheets: Sequence[Sheet], known: Collection[str]) ->
         DataFileInvalid: several sheets of a workbook have a known name.
     """
     candidates = [(sheet, top) for sheet in sheets if (top := _top_if_readable(sheet, sheets))]
-    if any(CONTROL.search(text_of(cell)) for _, top in candidates for _, cells in top for cell in cells):
+    text = "".join(text_of(cell) for _, top in candidates[:1] for _, cells in top for cell in cells)
+    if len(CONTROL.findall(text)) > BINARY * len(text):
         raise NoTable(f"{where} is not a table: expected text, a workbook or Parquet")
     candidates = [(sheet, top) for sheet, top in candidates if sheet.separator != " " or _is_aligned(top)]
 

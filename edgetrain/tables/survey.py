@@ -99,7 +99,7 @@ class ColumnSurvey:
             self._add_words(table, place, [every[code] for code in np.unique(codes[words])])
         self.different += len(texts)
         for text in texts[: REMEMBERED + 1] if len(self.texts) <= REMEMBERED else ():
-            self.texts.setdefault(plain(text), text)
+            self.texts.setdefault(plain(text), " ".join(text.split()))
 
     def proposal(self) -> Column | str:
         """Return the column's encoding, or why it is left out.

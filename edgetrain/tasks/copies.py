@@ -48,6 +48,8 @@ def own_classes(model: Any) -> dict[str, type]:
 
 def _copied(layer: Any) -> Any:
     """Return a new layer with the same settings. A user's layer without state is shared."""
+    if not isinstance(layer, keras.Layer):  # an operation, such as the comparison that makes a mask
+        return type(layer).from_config(layer.get_config())
     if isinstance(layer, keras.Model) and type(layer).call in (Sequential.call, Functional.call):
         with patch.object(layer, "compiled", False):  # Keras would serialise the losses and metrics
             return keras.models.clone_model(layer, clone_function=_copied)

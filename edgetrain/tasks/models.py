@@ -23,9 +23,9 @@ SEVERAL: Final = 2
 #: Kinds of tasks whose labels are a row of numbers, like several outputs.
 JOINED: Final = ("multilabel", "regression")
 #: Operators that change no number.
-PLAIN: Final = {"Identity", "Reshape", "Squeeze", "ExpandDims"}
-#: Operators that concatenate tensors; their last input is the axis.
-JOINING: Final = {"ConcatV2"}
+PLAIN: Final = {"Identity", "Reshape", "Squeeze", "ExpandDims", "Transpose"}
+#: Operators that concatenate or stack tensors, and which of their inputs these are.
+JOINING: Final = {"ConcatV2": slice(-1), "Pack": slice(None)}
 #: Attribute of a layer with the activation that `with_logits` removed.
 REMOVED: Final = "removed_activation"
 
@@ -158,7 +158,7 @@ def last_operators(model: Any) -> list[str]:
     while ends:
         last = ends.pop()
         if last.type in JOINING:
-            ends += [part.op for part in reversed(last.inputs[:-1])]
+            ends += [part.op for part in reversed(last.inputs[JOINING[last.type]])]
         elif last.type in PLAIN:
             ends.append(last.inputs[0].op)
         else:

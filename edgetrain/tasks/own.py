@@ -122,7 +122,12 @@ def task_of_model(model: Any, name: str, example: tuple[int, ...] | None = None,
     """
     module = sys.modules[IN_MEMORY] = ModuleType(IN_MEMORY)
     vars(module).update({key: value for key, value in settings.items() if value is not None}, model=model, name=name)
-    kind = short_task(module, Path(name), example)
+    try:
+        kind = short_task(module, Path(name), example)
+    except EdgetrainError:
+        raise
+    except Exception as error:
+        raise TaskInvalid(f"Keras cannot build or call {IN_MEMORY}: {reason_of(error)}") from error
     if kind is None:
         raise TaskInvalid(
             f"the model is {type(model).__name__}: expected a Keras model, or a function that returns one"

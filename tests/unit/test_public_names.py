@@ -34,9 +34,7 @@ def test_notebooks_tutorials_and_examples_use_only_public_names():
         line.strip() for text in texts for line in re.findall(r"^ *(?:from|import) edgetrain\b.*", text, re.MULTILINE)
     }
     public = "|".join(edgetrain.__all__)
-    allowed = (
-        rf"import edgetrain|from edgetrain import ((?:{public}),? ?)+|from edgetrain\.(cdk|contracts|errors) import .*"
-    )
+    allowed = rf"import edgetrain|from edgetrain import ((?:{public}),? ?)+|from edgetrain\.(cdk|contracts|errors|tables) import .*"
     assert len(imports) > 3
     assert [line for line in imports if not re.fullmatch(allowed, line)] == []
 

@@ -54,6 +54,10 @@ def compiled_loss(model: Any, outputs: Outputs, ending: str | None, kind: Kind |
     names = [_keras_name(loss) for loss, _ in losses.values()]
     outputs = replace(outputs, kind=kind or _kind(names, outputs, ending))
     (first, weight), name = next(iter(losses.values())), loss_named(names[0])
+    if (ignored := _config(first).get("ignore_class")) in range(outputs.shapes[0][-1]):
+        raise TaskInvalid(
+            f"the model's loss has ignore_class={ignored}: expected a mask, such as that of mask_zero=True, or a class_weight of 0"
+        )
     if outputs.kind == "classification":
         outputs = replace(outputs, is_sparse="sparse" in names[0].lower() if name else _takes_numbers(first, outputs))
     elif sparse := next((name for name in names if "sparse" in name.lower()), None):

@@ -88,9 +88,8 @@ def _equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | No
     )
     labels, logits = _sample(outputs)
     # Thresholds are for probabilities, also if the model leaves them to its loss.
-    is_threshold = not isinstance(metric, keras.metrics.MeanMetricWrapper) and not getattr(
-        metric, "_from_logits", False
-    )
+    of_logits = getattr(metric, "_from_logits", False) or getattr(metric, "init_thresholds", None) == 0
+    is_threshold = not isinstance(metric, keras.metrics.MeanMetricWrapper) and not of_logits
     usual = "softmax" if outputs.kind == "classification" and logits.shape[-1] > 1 else "sigmoid"
     activation = ending or (usual if is_threshold else None)
     answers = logits if outputs.kind == "regression" else keras.activations.get(activation)(logits)

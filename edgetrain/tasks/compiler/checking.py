@@ -124,7 +124,13 @@ def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudge
 
 
 def _likely(reference: Reference, spec: TaskSpec, x: Array, labels: Array) -> Array:
-    """Replace the labels that a model with probabilities as output takes for impossible by its predictions."""
+    """Replace the labels that a model with probabilities as output takes for impossible by its predictions.
+
+    Numbers that may be the probabilities of an output's classes are scaled to the sum 1.
+    """
+    if spec.kind == "regression" and reference.compiled is not None:
+        parts = [np.asarray(part).reshape(len(x), -1) for part in reference.compiled.outputs.split(labels)]
+        return np.hstack([part / part.sum(1, keepdims=True) if part.shape[1] > 1 else part for part in parts])
     if reference.loss.ending is None:
         return labels
     chances = reference.predict(x, training=True)

@@ -58,12 +58,12 @@ def is_masked(model: Any) -> bool:
 def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count: int) -> npt.NDArray[np.float32]:
     """Return numbers in the range that the model scales from, and whole ones where it takes ids. With a mask, examples end in padding."""
     x, ids = _unscaled(model, rng.random((count, *spec.x.shape), np.float32)), ids_of(model)
-    rows = x.reshape(count, -1)
+    rows, padding = x.reshape(count, -1), _padding_of(model)
     for one in sorted(ids, key=lambda one: -one.rows):
-        rows[:, one.places] = rng.integers(0, one.rows, (count, len(one.places)))
+        rows[:, one.places] = rng.integers(int(padding == 0), one.rows, (count, len(one.places)))
     if not ids and (embeddings := _of_kind(model, layers.Embedding)):
         x = np.floor(x * np.float32(max(1, min(layer.input_dim for layer in embeddings) - 1)))
-    if (padding := _padding_of(model)) is not None:
+    if padding is not None:
         for example in x:
             example[rng.integers(1, len(example) + 1) :] = padding
     return x

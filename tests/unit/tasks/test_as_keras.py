@@ -105,6 +105,20 @@ def test_padding_counts_neither_in_the_loss_nor_in_metrics_also_behind_frozen_la
     assert [*found.values()] == pytest.approx(model.evaluate(x, y, batch_size=COUNT, verbose=0), abs=1e-5)
 
 
+def test_a_backward_layer_skips_padding_and_a_softmax_for_each_step_is_found():
+    x = np.float32(RNG.normal(size=(COUNT, 3, 2)) * (np.arange(3) < RNG.integers(1, 4, (COUNT, 1)))[..., None])
+    backward = layers.SimpleRNN(5, go_backwards=True, return_sequences=True)
+    model = Sequential([Input((3, 2)), layers.Masking(), backward, layers.TimeDistributed(layers.Dense(4, "softmax"))])
+    trained_alike(compiled(model, "sparse_categorical_crossentropy"), x, RNG.integers(0, 4, (COUNT, 3)))
+
+
+def test_a_functional_model_that_averages_over_a_mask():
+    x = np.float32(RNG.integers(1, 9, (COUNT, 4)) * (np.arange(4) < RNG.integers(1, 5, (COUNT, 1))))
+    ids = Input((4,))
+    mean = layers.GlobalAveragePooling1D()(layers.Embedding(9, 2, mask_zero=True)(ids))
+    trained_alike(compiled(Model(ids, layers.Dense(3)(mean)), losses.SparseCategoricalCrossentropy(True)), x, CLASSES)
+
+
 def test_named_inputs_in_their_order_and_a_weighted_loss_for_each_output():
     inputs = {"weight": Input((3,), name="weight"), "age": Input((1,), name="age")}
     joined = layers.Concatenate()([inputs["weight"], inputs["age"]])

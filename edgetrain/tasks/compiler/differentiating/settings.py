@@ -29,6 +29,8 @@ def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
                 stack.enter_context(_set(layer, "call", of_examples(layer, sums[id(layer)], examples)))
             if isinstance(layer, layers.RNN):
                 stack.enter_context(_set(layer, "unroll", True))
+                if layer.go_backwards:
+                    stack.enter_context(_set(layer, "call", _reversed_first(layer, layer.call)))
             if is_usual(layer):
                 stack.enter_context(_set(layer, "call", written_out(layer, layer.call)))
             if isinstance(layer, layers.BatchNormalization) and examples is not None:
@@ -79,6 +81,18 @@ def _scoped(call: Callable[..., Any], scope: str) -> Callable[..., Any]:
             return call(*args, **kwargs)
 
     return scoped
+
+
+def _reversed_first(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
+    """Call a backward layer as a forward one, with its steps and mask reversed. Unrolled, Keras would mask the wrong steps."""
+
+    def called(sequences: Tensor, *args: Any, mask: Tensor | None = None, **settings: Any) -> Tensor:
+        if mask is None:
+            return call(sequences, *args, **settings)
+        with _set(layer, "go_backwards", False):
+            return call(tf.reverse(sequences, [1]), *args, mask=tf.reverse(mask, [1]), **settings)
+
+    return called
 
 
 def _masked(call: Callable[..., Tensor], examples: Tensor) -> Callable[..., Tensor]:
