@@ -70,9 +70,8 @@ def simulate(
 
     Args:
         task: A Keras model or a function that builds one, a task's name or file, or a `Task`.
-        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided; a table's
-        file; a folder;
-            or `DataOptions`. Default: the task's own data.
+        data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided;
+            a table's file; a folder; or `DataOptions`. Default: the task's own data.
         test: The test set, `(x, y)` or a DataFrame. Default: a tenth of each client's examples.
         clients: The number of clients among which data without owners are divided. Default: 20.
         alpha: Dirichlet's alpha for that division. Default: 0.3.

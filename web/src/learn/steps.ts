@@ -137,15 +137,25 @@ async function takeStep(
     clip(learned, scale * settings.clip_norm);
   }
   optimizer?.toSteps(learned, settings.learning_rate);
-  const decay = Math.fround(ofOptimizer(settings).weight_decay * settings.learning_rate);
-  for (const tensor of weights.filter((_, index) => decay > 0 && program.isLearned(index))) {
-    add(tensor, tensor, -decay);
-  }
+  decay(
+    weights.filter((_, index) => program.isLearned(index)),
+    settings,
+  );
   for (const [index, sum] of sums.entries()) {
     subtract(weights[index] as Float32Array, sum);
   }
   await program.project(weights);
   return loss;
+}
+
+/** Apply the weight decay to these tensors, in place. */
+function decay(tensors: readonly Float32Array[], settings: Settings): void {
+  const fraction = Math.fround(ofOptimizer(settings).weight_decay * settings.learning_rate);
+  if (fraction > 0) {
+    for (const tensor of tensors) {
+      add(tensor, tensor, -fraction);
+    }
+  }
 }
 
 /** Return the Euclidean norm of all tensors together. */
