@@ -8,7 +8,7 @@ import base64
 import math
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -103,6 +103,8 @@ def draws_cases() -> list[dict[str, Any]]:
 class Normalised(Digits):
     """The task of `NORMALISED`."""
 
+    class_weight = "balanced"
+
     def models(self) -> Mapping[str, Callable[[], Any]]:
         """Return a perceptron with layers that collect statistics and draw random numbers."""
         from keras import Input, Sequential, layers
@@ -119,6 +121,8 @@ class Normalised(Digits):
 
 class FineTuned(Digits):
     """The task of `FINE_TUNED`."""
+
+    class_weight: ClassVar[Any] = {3: 2.5, 7: 0}
 
     def models(self) -> Mapping[str, Callable[[], Any]]:
         """Return a new head on a frozen convolution."""

@@ -9,7 +9,8 @@ statistic (`TaskSpec.statistics`) its decrease, independent of the learning rate
 `project(weights with constraints) -> the same`, if a model has constraints (`TaskSpec.constrained`): hosts call it after each step;
 `unmasked(x) -> counted`, if a model masks padding (`TaskSpec.masked`): 1 for each label that counts, otherwise 0.
 
-The steps and `measure` of a `weighted` program also take `sample_weight`, a factor for each label (`edgetrain.runtime.weighting`).
+The steps and `measure` of a `weighted` program also take `sample_weight`, a factor for each label, 0 for padding
+(`edgetrain.runtime.weighting`).
 
 Weights are identified by position, `w0` being the first of `TaskSpec.weights`, because tensor names may contain characters that signatures
 do not allow. Batch sizes are fixed when the program is built. `mask` [batch] is 1 for an example and 0 for padding, and labels are float32:

@@ -30,7 +30,7 @@ FLOOR: Final = 1e-5
 #: A step is measured as a difference of weights, which loses this fraction of their norm.
 LOST: Final = 2.0**-22
 #: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
-#: digits (by NUDGE), in one of TRIALS. In a deep network with ReLUs and BatchNormalization, that is some percent.
+#: digits (by NUDGE, doubled in each of TRIALS). In a deep network with ReLUs and BatchNormalization, that is some percent.
 TIMES: Final = 3.0
 NUDGE: Final = 2.0**-21
 TRIALS: Final = 4
@@ -105,12 +105,12 @@ def _check_step(
             weights, x, y, ClientSettings(), [(np.arange(len(x)), 1.0)], draws=cast("Any", _Constant())
         )
         falls = {name: weights[name] - outcome.weights[name] for name in weights}
-        _compare_steps(falls, wanted, allowed, lambda: reference.step(x, labels, factors, nudge, NUDGE))
+        _compare_steps(falls, wanted, allowed, lambda size: reference.step(x, labels, factors, nudge, size))
         if wanted.loss is not None:
             compare("loss of the program", {"loss": np.asarray(outcome.loss)}, {"loss": np.asarray(wanted.loss)})
 
 
-def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudged: Callable[[], Step]) -> None:
+def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudged: Callable[[float], Step]) -> None:
     """Compare a program's step with Keras's. While they differ, measure Keras's own rounding, and widen `allowed` by it."""
     for trial in range(TRIALS + 1):
         try:
@@ -118,7 +118,7 @@ def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudge
         except ProgramInvalid:
             if trial == TRIALS:
                 raise
-        for name, other in nudged().falls.items():
+        for name, other in nudged(NUDGE * 2**trial).falls.items():
             allowed[name] = max(allowed[name], TIMES * _norm(other - wanted.falls[name]))
     return None
 

@@ -121,7 +121,7 @@ export class Program implements Gradients {
       learning_rate: new Tensor(Float32Array.of(scale), []),
       ...(byClass !== null && {
         sample_weight: new Tensor(
-          labels.map((label) => byClass[label] ?? 1),
+          labels.map((label, index) => (index < rows.length ? (byClass[label] ?? 1) : 0)),
           [batch],
         ),
       }),
