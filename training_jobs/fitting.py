@@ -94,10 +94,11 @@ def fit(
             began=began,
         )
         base = program_weights(first.model)
-    train = np.arange(len(data.y))
+    train, held_out_weight = np.arange(len(data.y)), None
     if validation is None:
         train, held_out = split(len(data.y), wanted)
         validation = data.x[held_out], data.y[held_out]
+        held_out_weight = None if data.sample_weight is None else data.sample_weight[held_out]
     with quiet():
         job = Learner(task, name, data.x, data.y, more_often(train, corrected), wanted, data.sample_weight)
     job.begin_with(base)
@@ -128,7 +129,7 @@ def fit(
             with limit.epoch():
                 metrics = {
                     "train_loss": job.epoch(state.epoch),
-                    **job.measured(VALIDATION, *validation),
+                    **job.measured(VALIDATION, *validation, job.weights_of(validation[1], held_out_weight)),
                 }
         except TimeIsUp as error:
             if not state.epoch:

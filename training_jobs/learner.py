@@ -87,11 +87,7 @@ class Learner:
             self._head.optimizer.build(self._head.trainable_variables)
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()
-        self._weights = (
-            weighting_of(y, self._steps, None, self.spec.class_weight, sample_weight).weights
-            if self.spec.weighted
-            else None
-        )
+        self._weights = self.weights_of(y, sample_weight)
         front = None if halves is None else _interpreter(halves.front, self.spec)
         self._trained, self._measured = (Features(front, self.spec, limits.JOB_FEATURES_BYTES) for _ in range(2))
         #: The features and the labels of all views of the training examples.
@@ -134,15 +130,20 @@ class Learner:
             batches = batches_of_features(seen, labels, self.spec.seen.shape, len(self._y), *epoch, self._weights)
         return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
-    def measured(self, part: str, x: Array, y: Array) -> dict[str, float]:
-        """Return the loss and the task's metrics on a part of the data."""
+    def weights_of(self, y: Array, sample_weight: Array | None) -> Array | None:
+        """Return the weight of each label in the loss, or None if the task has no weights."""
+        spec = self.spec
+        return weighting_of(y, self._steps, None, spec.class_weight, sample_weight).weights if spec.weighted else None
+
+    def measured(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
+        """Return the loss and the task's metrics on a part of the data. `weights` are those of the labels in the loss."""
         size = self._wanted.batch_size
         answers, filled = self.answers(x), _filled(len(x), size)
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
         losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
         counted = self._counted(x)
-        scores = {"loss": _mean(losses[: len(x)], counted)}
+        scores = {"loss": _mean(losses[: len(x)] * (1 if weights is None else weights), counted)}
         if math.isfinite(scores["loss"]):
             scores |= scores_of(self.spec, answers, y, self._own_metrics, counted)
         return {f"{part}_{name}": value for name, value in scores.items()}

@@ -14,6 +14,8 @@ from edgetrain import keys
 from edgetrain.contracts import JOB_METRICS, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.runtime.program import TrainingProgram
+from edgetrain.tasks.base import Examples
+from edgetrain.tasks.own import task_of_model
 from edgetrain.tasks.registry import get_task
 from training_jobs import fitting
 from training_jobs.checkpoints import Checkpoints
@@ -50,6 +52,24 @@ def test_the_measured_loss_is_the_mean_of_all_examples(tmp_path):
     logits = np.asarray(fitted.model(data.test_x), np.float64)
     losses = np.log(np.exp(logits).sum(1)) - logits[np.arange(len(logits)), data.test_y.astype(int)]
     assert fitted.metrics["loss"] == pytest.approx(losses.mean(), rel=1e-5)
+
+
+def test_weights_count_in_training_and_validation_and_padding_nowhere(tmp_path):
+    from keras import Input, Sequential, layers
+
+    rng = np.random.default_rng(0)
+    x = np.float32(rng.integers(1, 9, (40, 5)) * (np.arange(5) < rng.integers(1, 6, (40, 1))))
+    y, given = rng.integers(0, 3, x.shape), np.float32(rng.uniform(0, 3, (40, 1)) * np.ones(5))
+    model = Sequential([Input((5,)), layers.Embedding(9, 4, "glorot_normal", mask_zero=True), layers.Dense(3)])
+    task = task_of_model(model, "tags", class_weight={2: 5})
+    wanted = Hyperparameters(task="tags", epochs=1, batch_size=30, learning_rate=1e-9, validation_share=0.25)
+    fitted = fitting.fit(task, next(iter(task.models())), Examples(x, y, x, y, given), wanted, tmp_path, print)
+    logits = np.asarray(fitted.model(x), np.float64)
+    losses = np.log(np.exp(logits).sum(-1)) - np.take_along_axis(logits, y[..., None], -1)[..., 0]
+    weighted = losses * given * np.where(y == 2, 5, 1)
+    for name, rows in zip(("train_loss", "validation_loss"), split(40, wanted), strict=True):
+        assert fitted.metrics[name] == pytest.approx(weighted[rows][x[rows] > 0].mean(), rel=1e-4)
+    assert fitted.metrics["loss"] == pytest.approx(losses[x > 0].mean(), rel=1e-4)
 
 
 def test_every_form_of_the_model_gives_the_same_answers(done_job):
