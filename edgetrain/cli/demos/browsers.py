@@ -103,56 +103,62 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
             password = "-".join(["Learn", *(f"{secrets.randbelow(10_000):04}" for _ in range(2))])
             invite(connect_sign_in(connection), PERSON, password=password, groups=[ADMINS])
             say(f"{url}/ for {PERSON}, an account that may start and stop runs")
-        with steps.step("Start a run that browsers can join") as say:
-            run = start_or_resume(
-                federation,
-                {
-                    "task": TASK,
-                    "rounds": ROUNDS,
-                    "cohort": {"lambda": 5, "device": DEVICES},
-                    "device_wait_seconds": SECONDS,
-                    "evaluation_clients": TESTERS,
-                },
-            )
-            say(f"{run.run_id}: 5 functions and {DEVICES} browsers in each round")
-        with steps.step("Draw digits in two browsers, and join the training") as say:
-            _learn(program, url, password, out, say)
+        with ExitStack() as browsers:
+            # Drawing comes first: on a slow machine the functions would have trained the model before a browser joins.
+            with steps.step("Draw digits in two browsers") as say:
+                pages = _drawn(browsers, program, url, password, say)
+            with steps.step("Start a run, and join it") as say:
+                run = start_or_resume(
+                    federation,
+                    {
+                        "task": TASK,
+                        "rounds": ROUNDS,
+                        "cohort": {"lambda": 5, "device": DEVICES},
+                        "device_wait_seconds": SECONDS,
+                        "evaluation_clients": TESTERS,
+                    },
+                )
+                say(f"{run.run_id}: 5 functions and {DEVICES} browsers in each round")
+                if pages:
+                    _learn(pages, out, say)
         if stays:
             _stay(cloud.endpoint, url, password, host)
     shutil.rmtree(out / CLOUD, ignore_errors=True)
     console.note("The demo's cloud is stopped.\n")
 
 
-def _learn(program: str | None, url: str, password: str, out: Path, say: Say) -> None:
-    """Draw digits and take part in some rounds with two browsers, one of them on an emulated phone."""
+def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, say: Say) -> list[LearnPage]:
+    """Open two browsers, one of them on an emulated phone, and draw digits in them. Without a browser there are no pages."""
     if program is None:
         say(f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo-edge --stay` to join with another browser")
-        return
-    account = (url, PERSON, password, PATIENCE_MS)
-    with (
-        browser(program) as running,
-        signed_in(running, *account, {"viewport": DESKTOP}) as desktop,
-        signed_in(running, *account, {"viewport": PHONE, **TOUCH}) as phone,
-    ):
-        pages = [LearnPage(desktop.page), LearnPage(phone.page, by_finger=True)]
-        for page, digits in zip(pages, DRAWN, strict=True):
-            page.draw_all(digits)
-        for page in pages:
-            page.join.click()
-        for page in pages:
-            page.report.get_by_role("row").nth(STAY_ROUNDS).wait_for()
-        for page, name in zip(pages, ("desktop", "phone"), strict=True):
-            first, last = page.rounds[-1], page.rounds[0]
-            say(
-                f"on the {name}: the model recognised {page.known(first)} % of the drawings before round {first}, "
-                f"{page.known(last)} % before round {last}"
-            )
-            page.page.screenshot(path=out / f"learn-{name}.png", full_page=True)
-        watching = pages[0].page
-        watching.get_by_role("link", name="Watch").click()
-        watching.get_by_role("table", name="Rounds").get_by_role("row").nth(STAY_ROUNDS).wait_for()
-        watching.screenshot(path=out / "watch.png", full_page=True)
-        say(f"screenshots: {out}/*.png")
+        return []
+    account = (browsers.enter_context(browser(program)), url, PERSON, password, PATIENCE_MS)
+    desktop = browsers.enter_context(signed_in(*account, {"viewport": DESKTOP}))
+    phone = browsers.enter_context(signed_in(*account, {"viewport": PHONE, **TOUCH}))
+    pages = [LearnPage(desktop.page), LearnPage(phone.page, by_finger=True)]
+    for page, digits in zip(pages, DRAWN, strict=True):
+        page.draw_all(digits)
+    return pages
+
+
+def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
+    """Take part in some rounds, and take screenshots."""
+    for page in pages:
+        page.join.click()
+    for page in pages:
+        page.report.get_by_role("row").nth(STAY_ROUNDS).wait_for()
+    for page, name in zip(pages, ("desktop", "phone"), strict=True):
+        first, last = page.rounds[-1], page.rounds[0]
+        say(
+            f"on the {name}: the model recognised {page.known(first)} % of the drawings before round {first}, "
+            f"{page.known(last)} % before round {last}"
+        )
+        page.page.screenshot(path=out / f"learn-{name}.png", full_page=True)
+    watching = pages[0].page
+    watching.get_by_role("link", name="Watch").click()
+    watching.get_by_role("table", name="Rounds").get_by_role("row").nth(STAY_ROUNDS).wait_for()
+    watching.screenshot(path=out / "watch.png", full_page=True)
+    say(f"screenshots: {out}/*.png")
 
 
 def _stay(endpoint: str, url: str, password: str, host: str | None) -> None:
