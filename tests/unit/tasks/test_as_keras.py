@@ -268,8 +268,9 @@ def test_a_setting_that_is_left_out_keeps_its_value_and_each_has_its_origin():
         *(("10", "the task"), ("20", "default"), ("sgd", "compile"), ("1e-05", "compile"), ("0.9", "compile")),
         *(("softmax_cross_entropy", "compile"), ("accuracy", "default")),
     ]
-    plain = task_of_model(dense(layers.Dense(2)), "mine", client=ClientSettings(learning_rate=0.5)).client
-    assert (plain.optimizer, plain.epochs, plain.learning_rate) == ("adam", 5, 0.5)
+    for rate, optimizer in ((0.001, "adam"), (0.01, "adam"), (0.2, "sgd")):
+        plain = task_of_model(dense(layers.Dense(2)), "mine", client=ClientSettings(learning_rate=rate)).client
+        assert (plain.optimizer, plain.epochs, plain.learning_rate) == (optimizer, 5, rate)
 
 
 def test_a_task_that_is_a_class_gets_what_it_does_not_state():
