@@ -19,8 +19,8 @@ from edgetrain.datasets.coco import CocoFolder
 from edgetrain.datasets.pictures import PictureSource
 from edgetrain.errors import DataFileInvalid, DataInvalid, TrainingJobInvalid
 from edgetrain.runtime.labels import CHECKS
-from edgetrain.runtime.weighting import checked_weights
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.calls import checked_weights
 from edgetrain.tasks.job_archive import use_archive
 from edgetrain.tasks.registry import get_task
 from training_jobs.folders import BASE, TASK, JobFolders
@@ -157,7 +157,7 @@ def _read(path: Path, task: Task) -> Channel:
         raise TrainingJobInvalid(f"{path.name}: expected finite x")
     try:
         CHECKS[task.kind](f"{path.name}: y", y, len(task.labels))
-        given, steps = tensors.get(SAMPLE_WEIGHT), wanted.shape if task.kind == "classification" else ()
-        return Channel(x, y, sample_weight=None if given is None else checked_weights(path.name, given, len(y), steps))
+        given = tensors.get(SAMPLE_WEIGHT)
+        return Channel(x, y, sample_weight=None if given is None else checked_weights(task, path.name, given, len(y)))
     except (DataInvalid, DataFileInvalid) as error:
         raise TrainingJobInvalid(str(error)) from error

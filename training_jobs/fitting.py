@@ -102,6 +102,7 @@ def fit(
     with quiet():
         job = Learner(task, name, data.x, data.y, more_often(train, corrected), wanted, data.sample_weight)
     job.begin_with(base)
+    validation_weights = job.weights_of(validation[1], held_out_weight)
     if job.task.origins.get("optimizer") == COMPILE:
         say("the model's compiled optimizer is for federated runs: this training uses Adam with its own settings")
     settings = {**wanted.model_dump(exclude={"max_seconds"}), "model": name}
@@ -129,7 +130,7 @@ def fit(
             with limit.epoch():
                 metrics = {
                     "train_loss": job.epoch(state.epoch),
-                    **job.measured(VALIDATION, *validation, job.weights_of(validation[1], held_out_weight)),
+                    **job.measured(VALIDATION, *validation, validation_weights),
                 }
         except TimeIsUp as error:
             if not state.epoch:

@@ -87,7 +87,7 @@ def _without_split(names: tuple[str, ...]) -> tuple[OwnSplit | None, list[str]]:
 
 
 def _in_two_splits(pictures: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:
-    """Return the pictures for training and for testing. Validation pictures are the test set if there is none, and otherwise unused."""
+    """Return the pictures for training and for testing. Use the validation split as the test set if there is no test split."""
     has_test = any(picture.split is OwnSplit.TEST for picture in pictures)
     kept = []
     for picture in pictures:

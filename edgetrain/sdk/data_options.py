@@ -132,7 +132,7 @@ class DataOptions:
     ] = None
     missing: Annotated[
         list[str] | str | None,
-        Option(TABLES, "Further text that stands for a gap, such as -999. Repeat it for several.", metavar="TEXT"),
+        Option(TABLES, "Treat this text as a missing value, such as -999. Can be repeated.", metavar="TEXT"),
     ] = None
     header: Annotated[
         bool | None, Option(TABLES, "The first row has the names of the columns, although they are numbers.")
