@@ -16,6 +16,7 @@ PEERS: Final[dict[str, tuple[str, ...]]] = {
     "flower": ("flwr[simulation]==1.41.0", "numpy==2.4.6", "tensorflow-cpu==2.21.0"),
     "opacus": ("opacus==1.6.0", "torch==2.13.0", "numpy==2.4.6"),
     "tensorflow": ("numpy==2.4.6", "tensorflow-cpu==2.21.0"),
+    "torch": ("numpy==2.4.6", "torch==2.13.0"),
 }
 
 

@@ -8,3 +8,5 @@ TUNED: Final = {"dropout_cnn": 0.35, "resnet8": 0.5, "keywords": 0.4, "mobilenet
 NOT_TUNED: Final = dict.fromkeys(
     ("resnet20_gn", "resnet18", "vgg", "mobilenet_v3", "tc_resnet", "xception", "text_transformer", "vit"), 0.6
 )
+#: The network on which the client settings are compared with plain SGD.
+DENSE: Final = "mnist_2nn"
