@@ -39,7 +39,7 @@ install: $(INSTALLED) ## install all locked packages (the other targets do this 
 	@touch $@
 
 # Without it programs run in LiteRT, which is slower.
-.venv/.engine: $(wildcard edgetrain/runtime/native/*.*) .venv/.installed
+.venv/.engine: $(wildcard edgetrain/runtime/native/*.py edgetrain/runtime/native/source/*) .venv/.installed
 	$(BIN)/python -m edgetrain.runtime.native.build --cache build/engines || echo "edgetrain: programs will run under LiteRT"
 	@touch $@
 

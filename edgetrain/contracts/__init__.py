@@ -74,7 +74,7 @@ from edgetrain.contracts.masks import (
     SumQuestion,
 )
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, Metric, find_metric, metric_of
-from edgetrain.contracts.plans import PlanStep
+from edgetrain.contracts.plans import PlannedOperator, PlanStep
 from edgetrain.contracts.privacy import (
     ADAPTIVE,
     ClientPrivacy,
@@ -360,6 +360,7 @@ __all__ = [
     "OwnMetrics",
     "PictureData",
     "PlanStep",
+    "PlannedOperator",
     "PrivacyBudget",
     "PrivacyCondition",
     "PrivacyLoss",

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import Any, Final, Literal, Protocol
 
 import numpy as np
@@ -11,6 +12,8 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import UsageError
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.library import load_library
+from edgetrain.runtime.private_steps import NoisyGradients
+from edgetrain.runtime.steps import Batch, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
@@ -21,7 +24,7 @@ NAMES: Final = ("litert", "native")
 
 
 class Engine(Protocol):
-    """A network's memory and its computations, for at most one program batch of examples at once."""
+    """A network's memory and its computations."""
 
     @property
     def name(self) -> EngineName: ...
@@ -35,11 +38,21 @@ class Engine(Protocol):
         ...
 
     def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
-        """Compute learning_rate * the gradients of the mean loss, and return that loss. `draws` is for layers such as Dropout."""
+        """Compute learning_rate * the gradients of at most a program batch's mean loss, and return that loss. `draws` is for Dropout."""
         ...
 
-    def descend(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
-        """Do the same and subtract the result from the weights. Afterwards `gradient` is undefined."""
+    def following(self, rule: Rule) -> AbstractContextManager[None]:
+        """Make steps follow a rule, instead of plain SGD."""
+        ...
+
+    def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
+        """Change the weights for a batch of any size, and return its mean loss. Afterwards `gradient` is undefined."""
+        ...
+
+    def private_step(
+        self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
+    ) -> None:
+        """Do the same by DP-SGD. No example affects the gradient of another."""
         ...
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
@@ -61,12 +74,14 @@ def engine_of(spec: TaskSpec, wanted: EngineName | None = None) -> EngineName:
     return "native" if spec.plan and name == "native" and load_library() is not None else "litert"
 
 
-def native_engine(spec: TaskSpec, wanted: EngineName | None = None) -> NativeEngine | None:
-    """Return the engine in C, or None if `engine_of` returns LiteRT.
+def native_engine(
+    spec: TaskSpec, wanted: EngineName | None = None, answer: tuple[int, ...] | None = None
+) -> NativeEngine | None:
+    """Return the engine in C, or None if `engine_of` returns LiteRT. `answer` is the shape of one example's output.
 
     Raises:
         UsageError: see `engine_of`.
         ProgramInvalid: the plan does not fit the task.
     """
     library = load_library() if engine_of(spec, wanted) == "native" else None
-    return None if library is None else NativeEngine(library, spec)
+    return None if library is None else NativeEngine(library, spec, answer)

@@ -10,6 +10,8 @@ import numpy.typing as npt
 from edgetrain.contracts import TaskSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime import signatures
+from edgetrain.runtime.private_steps import Float64, NoisyGradients
+from edgetrain.runtime.steps import UNKNOWN_ID, Batch, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
@@ -23,9 +25,7 @@ def known_causes() -> Iterator[None]:
     except RuntimeError as error:
         if "gather" not in str(error).lower():
             raise
-        raise DataInvalid(
-            "an example has an id that the model's Embedding has no row for: expected ids from 0 to its input_dim - 1"
-        ) from error
+        raise DataInvalid(UNKNOWN_ID) from error
 
 
 class LiteRTEngine:
@@ -40,7 +40,7 @@ class LiteRTEngine:
             ProgramInvalid: LiteRT cannot run the program.
         """
         self._interpreter, self._spec = interpreter, spec
-        self._infer_batch, self._answer = infer_batch, answer
+        self._infer_batch, self._answer, self._rule = infer_batch, answer, Rule()
         # A runner that stays alive prevents LiteRT from running in place.
         runner = interpreter.get_signature_runner(signatures.GRADIENTS)
         details = {**runner.get_input_details(), **runner.get_output_details()}
@@ -79,14 +79,49 @@ class LiteRTEngine:
             self._interpreter.invoke()
         return float(self._view[signatures.LOSS]())
 
-    def descend(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
+    @contextmanager
+    def following(self, rule: Rule) -> Iterator[None]:
         """See `Engine`."""
-        loss = self.gradients(x, y, learning_rate, draws)
-        for weight, gradient in self._pairs:
-            w = weight()
-            np.subtract(w, gradient(), out=w)
-            del w
+        self._rule = rule
+        try:
+            yield
+        finally:
+            self._rule = Rule()
+
+    def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
+        """See `Engine`."""
+        rule, spec = self._rule, self._spec
+        if batch.size <= spec.program_batch and rule.is_plain:
+            loss = self.gradients(*batch.part(slice(None)), learning_rate, draws)
+            for weight, gradient in self._pairs:
+                w = weight()
+                np.subtract(w, gradient(), out=w)
+                del w
+            return loss
+        loss, sums = 0.0, [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
+        for x, y in batch.parts(spec.program_batch):
+            share = len(x) / batch.size
+            loss += share * self.gradients(x, y, rule.scale(learning_rate) * share, draws)
+            for i, (total, tensor) in enumerate(zip(sums, spec.weights, strict=True)):
+                np.add(
+                    total,
+                    np.float32(share) * self.gradient(i) if tensor.name in spec.statistics else self.gradient(i),
+                    out=total,
+                )
+        rule.apply(self.weight, sums, learning_rate)
         return loss
+
+    def private_step(
+        self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
+    ) -> None:
+        """See `Engine`. Each example gets a call of its own."""
+
+        def compute(place: int, into: Sequence[Float64]) -> None:
+            self.gradients(*batch.part(slice(place, place + 1)), 1.0, draws)
+            for i, view in enumerate(into):
+                view[...] = self.gradient(i)
+
+        self._rule.apply(self.weight, noisy.of(batch.size, compute, self._rule.scale(learning_rate)), learning_rate)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """See `Engine`."""

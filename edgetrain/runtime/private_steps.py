@@ -4,8 +4,8 @@ Each of a client's n examples is in a step's batch with probability q, independe
 
     gradient = (sum of g_i / max(1, |g_i| / C) over the batch + N(0, s^2 C^2)) / (q n)
 
-The sum and its noise are whole numbers, because the last bits of floating-point noise can reveal what it was added to. All random numbers
-come from the operating system, never from a run's seed, which others know.
+The sum and its noise are whole numbers, because the last bits of floating-point noise can reveal what it was added to. The batches and the
+keys of the noise come from the operating system, never from a run's seed, which others know.
 """
 
 import secrets
@@ -17,7 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ExamplePrivacy, TensorSpec
-from edgetrain.federated.privacy.noise import BLOCK, discrete_gaussian
+from edgetrain.runtime.native.noise import SecretNoise
 
 Float32 = npt.NDArray[np.float32]
 Float64 = npt.NDArray[np.float64]
@@ -25,10 +25,10 @@ Int64 = npt.NDArray[np.int64]
 #: Computes the gradient of the example at this place of the batch, and writes each tensor into its view.
 ExampleGradient = Callable[[int, Sequence[Float64]], None]
 
-#: The clip norm, in units of the sum.
-UNITS: Final = 2.0**30
-#: Gradients are clipped to this many units, which leaves room for the rounding of their norm.
-CLIPPED_UNITS: Final = UNITS - 1
+#: The clip norm, in units of the sum. The engine in C adds 64 examples in 32 bits.
+UNITS: Final = 2.0**24
+#: Gradients are clipped to this many units, which leaves room for the rounding of their norm, and for three products in float32.
+CLIPPED_UNITS: Final = UNITS - 4
 #: Numbers of the gradients that are clipped together: enough to amortise the calls, while they stay in a core's cache.
 CLIPPED_AT_ONCE: Final = 1 << 16
 MOST_EXAMPLES_AT_ONCE: Final = 64
@@ -50,30 +50,28 @@ class NoisyGradients:
     """The gradients of one client's steps, for a model with these weights."""
 
     def __init__(self, privacy: ExamplePrivacy, weights: Sequence[TensorSpec], examples: int) -> None:
-        self._privacy, self._weights = privacy, weights
-        self._unit = privacy.clip_norm / UNITS / (privacy.sampling_rate * examples)
+        self.clip_norm, self._weights = privacy.clip_norm, weights
+        #: The gradient for a sum of 1.
+        self.unit = privacy.clip_norm / UNITS / (privacy.sampling_rate * examples)
         *self._ends, self._size = accumulate(tensor.size for tensor in weights)
         self._rows = np.empty((min(MOST_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
         self._views = [self._tensors(row) for row in self._rows]
-        self._unused_noise = np.empty(0, np.int64)
+        self._noise, self._total = SecretNoise(privacy.noise_multiplier * UNITS), np.empty(self._size, np.int64)
 
     def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
-        """Return `scale` times the gradient of a step, for each tensor."""
-        total = self._noise()
+        """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy."""
+        total = self.noise()
         for begin in range(0, batch_size, len(self._rows)):
             count = min(len(self._rows), batch_size - begin)
             for place in range(count):
                 compute(begin + place, self._views[place])
-            total += _clipped_sum(self._rows[:count], self._privacy.clip_norm)
-        return [part.astype(np.float32) for part in self._tensors(total.astype(np.float64) * (scale * self._unit))]
+            total += _clipped_sum(self._rows[:count], self.clip_norm)
+        return [part.astype(np.float32) for part in self._tensors(total.astype(np.float64) * (scale * self.unit))]
 
-    def _noise(self) -> Int64:
-        """Return the noise of a step. It is drawn in blocks, which last a small model for many steps."""
-        if len(self._unused_noise) < self._size:
-            sigma = self._privacy.noise_multiplier * UNITS
-            self._unused_noise = discrete_gaussian(secrets.token_bytes(32), 0, max(self._size, BLOCK), sigma)
-        noise, self._unused_noise = np.split(self._unused_noise, [self._size])
-        return noise
+    def noise(self) -> Int64:
+        """Return the noise of a new step, to which its clipped gradients are added. The array is the same each time."""
+        self._noise.fill(self._total)
+        return self._total
 
     def _tensors(self, numbers: Float64) -> list[Float64]:
         parts = np.split(numbers, self._ends)

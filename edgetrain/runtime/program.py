@@ -4,7 +4,6 @@ import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Final
 
 import numpy as np
@@ -22,8 +21,8 @@ from edgetrain.runtime.litert_engine import LiteRTEngine, known_causes
 from edgetrain.runtime.loading import check_signatures, classes_of, load
 from edgetrain.runtime.optimizers import Optimizer, optimizer_of
 from edgetrain.runtime.own_metrics import own_metrics
-from edgetrain.runtime.private_steps import Float64, NoisyGradients, secret_draws
-from edgetrain.runtime.steps import Correction, Rows, add_proximal, batches, clip
+from edgetrain.runtime.private_steps import NoisyGradients, secret_draws
+from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches
 from edgetrain.runtime.weighting import Weighting, weighting_of
 
 Float32 = npt.NDArray[np.float32]
@@ -46,14 +45,6 @@ class Outcome:
     stopped: bool
 
 
-@dataclass(frozen=True)
-class _Added:
-    """A `Correction` by the positions of the weights."""
-
-    anchor: Sequence[Float32]
-    constants: Mapping[int, Float32]
-
-
 class TrainingProgram:
     """A program with its `task.json`. Not thread-safe."""
 
@@ -69,7 +60,9 @@ class TrainingProgram:
         infer_batch, answer = check_signatures(self._interpreter, spec)
         self.classes = classes_of(spec, answer)
         self._check_labels = CHECKS[spec.kind]
-        self._engine: Engine = native_engine(spec, engine) or LiteRTEngine(self._interpreter, spec, infer_batch, answer)
+        self._engine: Engine = native_engine(spec, engine, answer) or LiteRTEngine(
+            self._interpreter, spec, infer_batch, answer
+        )
         self._features = Features(self._interpreter, spec)
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
@@ -141,29 +134,27 @@ class TrainingProgram:
         weighting = self._weighting(x, y, given, is_training=True)
         start = self._checked_weights(base)
         self._set_weights(start)
-        added = self._added(start, correction or Correction())
+        rule = self._rule(settings, optimizer or self.optimizer_for(settings), start, correction or Correction())
         self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
         seen = self._features.of(x, mirrored=settings.mirror)
-        optimizer = optimizer or self.optimizer_for(settings)
         if settings.mirror:
             y = {name: with_mirrored(objects) for name, objects in y.items()}
         total, examples, steps, stopped = 0.0, 0, 0, False
-        for batch, learning_rate in planned:
-            if deadline is not None and clock() >= deadline:
-                stopped = True
-                break
-            rows = batch + len(x) * self._draws.integers(2, size=len(batch)) if settings.mirror else batch
-            steps += 1
-            if noisy is None:
-                loss = self._step(seen, rows, _labels(y, weighting, rows), settings, learning_rate, added, optimizer)
-                if not math.isfinite(loss):
-                    raise TrainingFailed(f"the loss became {loss} in step {steps}: expected a number")
-                total, examples = total + loss * len(batch), examples + len(batch)
-            else:
-                compute = partial(self._example_gradient, seen, y, weighting, rows)
-                sums = noisy.of(len(rows), compute, _scale(learning_rate, optimizer))
-                self._apply(sums, settings, learning_rate, added, optimizer)
-            self._project()
+        with self._engine.following(rule):
+            for chosen, learning_rate in planned:
+                if deadline is not None and clock() >= deadline:
+                    stopped = True
+                    break
+                rows = chosen + len(x) * self._draws.integers(2, size=len(chosen)) if settings.mirror else chosen
+                batch, steps = _batch(seen, y, weighting, rows), steps + 1
+                if noisy is None:
+                    loss = self._engine.step(batch, learning_rate, self._draws)
+                    if not math.isfinite(loss):
+                        raise TrainingFailed(f"the loss became {loss} in step {steps}: expected a number")
+                    total, examples = total + loss * len(rows), examples + len(rows)
+                else:
+                    self._engine.private_step(batch, noisy, learning_rate, self._draws)
+                self._project()
         weights = {tensor.name: self._engine.weight(i).copy() for i, tensor in enumerate(self.spec.weights)}
         return Outcome(weights, total / examples if examples else None, steps, stopped)
 
@@ -224,45 +215,14 @@ class TrainingProgram:
 
     # --- one step -------------------------------------------------------------------------------------------
 
-    def _step(
-        self,
-        seen: Seen,
-        batch: Rows,
-        y: Mapping[str, Array],
-        settings: ClientSettings,
-        learning_rate: float,
-        added: _Added,
-        optimizer: Optimizer | None,
-    ) -> float:
-        """Do one step in the engine's memory, and return the batch's mean loss. `y` has only the batch's rows."""
-        scale = _scale(learning_rate, optimizer)
-        size, decay = self.spec.program_batch, settings.of_optimizer["weight_decay"]
-        if (
-            len(batch) <= size
-            and not settings.proximal_mu
-            and settings.clip_norm is None
-            and optimizer is None
-            and not decay
-            and not added.constants
-        ):
-            return self._engine.descend(seen(batch), y, learning_rate, self._draws)
-        loss = 0.0
-        sums = [np.zeros(tensor.shape, np.float32) for tensor in self.spec.weights]
-        for begin in range(0, len(batch), size):
-            part = slice(begin, begin + size)
-            share = len(batch[part]) / len(batch)
-            loss += share * self._engine.gradients(seen(batch[part]), _rows(y, part), scale * share, self._draws)
-            for i, total in enumerate(sums):
-                gradient = self._engine.gradient(i)
-                total += gradient if i in self._learned else np.float32(share) * gradient
-                del gradient
-        self._apply(sums, settings, learning_rate, added, optimizer)
-        return loss
-
-    def _added(self, start: Sequence[Float32], correction: Correction) -> _Added:
+    def _rule(
+        self, settings: ClientSettings, optimizer: Optimizer | None, start: Sequence[Float32], correction: Correction
+    ) -> Rule:
         names, given = [tensor.name for tensor in self.spec.weights], correction.constant or {}
         anchor = start if correction.anchor is None else self._checked_weights(correction.anchor)
-        return _Added(anchor, {i: given[names[i]] for i in self._learned if names[i] in given})
+        constants = {i: np.ascontiguousarray(given[names[i]], np.float32) for i in self._learned if names[i] in given}
+        decay = settings.of_optimizer["weight_decay"]
+        return Rule(self._learned, optimizer, decay, settings.proximal_mu, settings.clip_norm, anchor, constants)
 
     def _noisy_gradients(self, settings: ClientSettings, examples: int) -> NoisyGradients | None:
         """Return the source of the steps' gradients if the settings have `example_privacy`."""
@@ -270,48 +230,6 @@ class TrainingProgram:
             raise DataInvalid(reason)
         privacy = settings.example_privacy
         return None if privacy is None else NoisyGradients(privacy, self.spec.weights, examples)
-
-    def _example_gradient(
-        self,
-        seen: Seen,
-        y: Mapping[str, Array],
-        weighting: Weighting | None,
-        batch: Rows,
-        place: int,
-        into: Sequence[Float64],
-    ) -> None:
-        """Compute the gradient of one example of a batch. The engine gets no other example, so none can affect the result."""
-        row = batch[place : place + 1]
-        self._engine.gradients(seen(row), _labels(y, weighting, row), 1.0, self._draws)
-        for i, view in enumerate(into):
-            view[...] = self._engine.gradient(i)
-
-    def _apply(
-        self,
-        sums: Sequence[Float32],
-        settings: ClientSettings,
-        learning_rate: float,
-        added: _Added,
-        optimizer: Optimizer | None,
-    ) -> None:
-        """Change the weights by a batch's gradients, which are multiplied by `_scale`."""
-        scale, decay = _scale(learning_rate, optimizer), settings.of_optimizer["weight_decay"]
-        learned = [sums[i] for i in self._learned]
-        if settings.proximal_mu:
-            for i in self._learned:
-                add_proximal(sums[i], self._engine.weight(i), added.anchor[i], scale * settings.proximal_mu)
-        if settings.clip_norm is not None:
-            clip(learned, scale * settings.clip_norm)
-        for i, constant in added.constants.items():
-            sums[i] += np.float32(scale) * constant
-        if optimizer is not None:
-            optimizer.step(learned, learning_rate)
-        for i, total in enumerate(sums):
-            w = self._engine.weight(i)
-            if decay and i in self._learned:
-                w -= w * np.float32(decay * learning_rate)
-            np.subtract(w, total, out=w)
-            del w
 
     def _project(self) -> None:
         """Apply the constraints of the weights that have some."""
@@ -381,13 +299,13 @@ def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> 
         yield rows, settings.learning_rate
 
 
-def _scale(learning_rate: float, optimizer: Optimizer | None) -> float:
-    """Return the factor of a step's gradients: an optimiser applies the learning rate itself."""
-    return learning_rate if optimizer is None else 1.0
+def _batch(seen: Seen, y: Mapping[str, Array], weighting: Weighting | None, rows: Rows) -> Batch:
+    labels = _rows(y, rows) | ({} if weighting is None else {SAMPLE_WEIGHT: weighting.of(rows)})
 
+    def part(which: slice) -> Part:
+        return seen(rows[which]), _rows(labels, which)
 
-def _labels(y: Mapping[str, Array], weighting: Weighting | None, rows: Rows) -> dict[str, Array]:
-    return _rows(y, rows) | ({} if weighting is None else {SAMPLE_WEIGHT: weighting.of(rows)})
+    return Batch(len(rows), part)
 
 
 def _rows(y: Mapping[str, Array], rows: Rows | slice) -> dict[str, Array]:

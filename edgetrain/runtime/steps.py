@@ -15,21 +15,30 @@ gradient, all tensors together, as one vector: if its norm is above C, it is sca
 The constant of a strategy's correction is added after the clipping                                          (`Correction`).
 
 FedSGD (McMahan et al. 2017, B = infinity and E = 1) is one batch with all examples                           (`batches`).
+
+The engine in C applies the same `Rule` (`native/source/updates.c`).
 """
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import count, islice
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated.bounds import norm_of
+from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.private_steps import poisson_batches
 
 Float32 = npt.NDArray[np.float32]
 Rows = npt.NDArray[np.int64]
+#: Examples, and their labels by name.
+Part = tuple[npt.NDArray[Any], Mapping[str, npt.NDArray[Any]]]
+UNKNOWN_ID: Final = (
+    "an example has an id that the model's Embedding has no row for: expected ids from 0 to its input_dim - 1"
+)
 
 
 @dataclass(frozen=True)
@@ -38,6 +47,69 @@ class Correction:
 
     constant: Mapping[str, Float32] | None = None
     anchor: Mapping[str, Float32] | None = None
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The examples of a step. `part` returns some of them, so that a large batch is never in memory at once."""
+
+    size: int
+    part: Callable[[slice], Part]
+
+    def parts(self, most: int) -> Iterator[Part]:
+        """Yield all examples, at most `most` at a time."""
+        return (self.part(slice(begin, begin + most)) for begin in range(0, self.size, most))
+
+
+@dataclass(frozen=True)
+class Rule:
+    """How gradients change the weights, which are known by their positions. Those that are not `learned` are statistics."""
+
+    learned: Sequence[int] = ()
+    optimizer: Optimizer | None = None
+    weight_decay: float = 0.0
+    proximal_mu: float = 0.0
+    clip_norm: float | None = None
+    anchor: Sequence[Float32] = ()
+    constants: Mapping[int, Float32] = field(default_factory=dict)
+
+    @property
+    def is_plain(self) -> bool:
+        """Return whether a step only subtracts the learning rate times the gradient."""
+        return not (self.optimizer or self.weight_decay or self.proximal_mu or self.clip_norm or self.constants)
+
+    def arrays(self) -> dict[tuple[int, str], Float32]:
+        """Return the arrays that a step uses beside the weights, by their weight's position and their name."""
+        found = {(i, "constant"): constant for i, constant in self.constants.items()}
+        if self.proximal_mu:
+            found |= {(i, "anchor"): self.anchor[i] for i in self.learned}
+        for name in ("first", "second"):
+            if moments := getattr(self.optimizer, name, ()):
+                found |= {(i, name): moment for i, moment in zip(self.learned, moments, strict=True)}
+        return found
+
+    def scale(self, learning_rate: float) -> float:
+        """Return the factor of the gradients for `apply`: an optimiser applies the learning rate itself."""
+        return learning_rate if self.optimizer is None else 1.0
+
+    def apply(self, weight: Callable[[int], Float32], sums: Sequence[Float32], learning_rate: float) -> None:
+        """Change the weights in NumPy. `sums` are a batch's gradients times `scale`, and are overwritten."""
+        scale, learned = self.scale(learning_rate), [sums[i] for i in self.learned]
+        if self.proximal_mu:
+            for i in self.learned:
+                add_proximal(sums[i], weight(i), self.anchor[i], scale * self.proximal_mu)
+        if self.clip_norm is not None:
+            clip(learned, scale * self.clip_norm)
+        for i, constant in self.constants.items():
+            np.add(sums[i], np.float32(scale) * constant, out=sums[i])
+        if self.optimizer is not None:
+            self.optimizer.step(learned, learning_rate)
+        for i, total in enumerate(sums):
+            w = weight(i)
+            if self.weight_decay and i in self.learned:
+                w -= w * np.float32(self.weight_decay * learning_rate)
+            np.subtract(w, total, out=w)
+            del w
 
 
 def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:

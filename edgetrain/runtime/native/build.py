@@ -1,8 +1,7 @@
 """Build the engine in C: `python -m edgetrain.runtime.native.build` for this machine, with `--all` for all other systems too.
 
 The compiler is the PyPI package `ziglang`, which includes the headers and libraries of all these systems. For Linux the build is
-reproducible:
-equal sources give equal bytes.
+reproducible: equal sources give equal bytes.
 """
 
 import argparse
@@ -15,6 +14,7 @@ import tempfile
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from importlib.util import find_spec
+from itertools import product
 from pathlib import Path
 from typing import Final
 
@@ -22,9 +22,12 @@ from edgetrain.runtime.native import matrices
 from edgetrain.runtime.native.library import FOLDER, file_name, library_file
 
 HERE: Final = Path(__file__).parent
+SOURCE: Final = HERE / "source"
+#: Chooses between the builds for x86, so it is compiled once, for any processor.
+PROCESSOR: Final = SOURCE / "processor.c"
 FLAGS: Final = (
     *("-O3", "-fPIC", "-ffp-contract=fast", "-fno-signed-zeros", "-fno-math-errno", "-fno-strict-aliasing"),
-    *("-mprefer-vector-width=512", "-fno-stack-protector"),
+    *("-mprefer-vector-width=512", "-fno-stack-protector", "-fvisibility=hidden"),
     "-g0",  # zig writes debug information unless it is asked not to, and the linker would strip it
 )
 #: System and machine -> the compiler's name for them, and each processor level with its own build and the suffix of its functions.
@@ -37,6 +40,11 @@ TARGETS: Final = {
 
 class BuildFailed(Exception):
     """The compiler is missing, or failed."""
+
+
+def sources() -> list[Path]:
+    """Return the C files that are compiled for each processor level."""
+    return sorted(set(SOURCE.glob("*.c")) - {PROCESSOR})
 
 
 def build(system: str, machine: str, folder: Path = FOLDER) -> Path:
@@ -52,19 +60,16 @@ def build(system: str, machine: str, folder: Path = FOLDER) -> Path:
     with tempfile.TemporaryDirectory(dir=folder, prefix=".build-") as scratch:
         there = Path(scratch)
         (there / "matrices.h").write_text(matrices.header())
-        objects = [there / f"network{suffix}.o" for suffix in processors]
-        commands = []
-        for made, (suffix, processor) in zip(objects, processors.items(), strict=True):
-            named = [f"-DSUFFIX={suffix}"] if suffix else []
-            source = [f"-I{there}", "-c", str(HERE / "network.c"), "-o", str(made)]
-            commands.append(_compiler(target, *FLAGS, f"-mcpu={processor}", *named, *source))
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(_run, commands))
-        sources = [str(HERE / "processor.c")] if machine == "x86_64" else []
+        commands = dict[str, list[str]]()
+        for (suffix, processor), source in product(processors.items(), sources()):
+            made, named = str(there / f"{source.stem}{suffix}.o"), [f"-DSUFFIX={suffix}"] if suffix else []
+            files = [f"-I{there}", "-c", str(source), "-o", made]
+            commands[made] = _compiler(target, *FLAGS, f"-mcpu={processor}", *named, *files)
+        with ThreadPoolExecutor(os.cpu_count()) as pool:
+            list(pool.map(_run, commands.values()))
+        parts = [str(PROCESSOR), *commands] if machine == "x86_64" else list(commands)
         library = there / file_name(system, machine)
-        _run(
-            _compiler(target, "-O2", "-fPIC", "-shared", "-s", *sources, *map(str, objects), "-lm", "-o", str(library))
-        )
+        _run(_compiler(target, "-O2", "-fPIC", "-shared", "-s", *parts, "-lm", "-o", str(library)))
         library.chmod(0o644)
         return library.replace(folder / library.name)
 
@@ -75,10 +80,10 @@ def built(system: str, machine: str, cache: Path) -> Path:
     Raises:
         BuildFailed: see `build`.
     """
-    sources = hashlib.sha256()
-    for path in sorted(path for path in HERE.iterdir() if path.suffix in (".c", ".h", ".py")):
-        sources.update(path.read_bytes())
-    folder = cache / sources.hexdigest()[:16]
+    digest = hashlib.sha256()
+    for path in [*sorted(SOURCE.glob("*.[ch]")), Path(__file__), Path(matrices.__file__)]:
+        digest.update(path.read_bytes())
+    folder = cache / digest.hexdigest()[:16]
     made = folder / file_name(system, machine)
     return made if made.is_file() else build(system, machine, folder)
 

@@ -1,15 +1,22 @@
 """Run a program's steps with the engine in C."""
 
 import ctypes
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from math import prod
 from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import TaskSpec
-from edgetrain.runtime.native.layout import LOSSES, OPERATORS, LaidStep, laid_out
-from edgetrain.runtime.native.library import Description, Library, Step
+from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
+from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.runtime.native import structures
+from edgetrain.runtime.native.layout import laid_out
+from edgetrain.runtime.native.library import Library
+from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, STORE, UPDATE
+from edgetrain.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
+from edgetrain.runtime.steps import UNKNOWN_ID, Batch, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
@@ -22,38 +29,38 @@ class NativeEngine:
 
     name: Final = "native"
 
-    def __init__(self, library: Library, spec: TaskSpec) -> None:
-        """Lay out the plan of `spec`.
+    def __init__(self, library: Library, spec: TaskSpec, answer: tuple[int, ...] | None = None) -> None:
+        """Lay out the plan of `spec`. `answer` is the shape of one example's output, by default a vector.
 
         Raises:
-            ProgramInvalid: the plan does not match the rest of `spec`.
+            ProgramInvalid: the plan does not match the rest of `spec`, or `answer`.
             MemoryError: a batch needs more memory than is available.
         """
         steps = laid_out(spec)
-        self._library, self._batch = library, spec.program_batch
-        about = _described(steps, spec)
+        last = steps[-1].shapes.result
+        if answer is not None and prod(answer) != last.size:
+            raise ProgramInvalid(f"the plan in task.json ends with {last}: the program's output is {list(answer)}")
+        self._library, self._batch, self._label = library, spec.program_batch, spec.y[0].name
+        self._about = about = structures.described(steps, spec)
         size = library.network_bytes(ctypes.byref(about))
         if size <= 0:
             raise MemoryError(f"no memory for a network of {len(steps)} steps")
-        whole = np.zeros(size + ALIGNMENT, np.uint8)
-        begin = -whole.ctypes.data % ALIGNMENT
-        self._memory = whole[begin : begin + size]
-        self._at = ctypes.c_void_p(self._memory.ctypes.data)
-        library.network_make(self._at, ctypes.byref(about))
-        places = (ctypes.c_int64 * (3 + 2 * len(spec.weights)))()
-        library.network_parts(self._at, places)
-        answer = steps[-1].result.channels
-        labels = (spec.y[0].size,) if spec.loss != LOSSES[0] else ()
-        self._x = self._view(places[0], (self._batch, *spec.seen.shape))
-        self._y = self._view(places[1], (self._batch, *labels))
-        self._answer = self._view(places[2], (self._batch, answer))
-        shapes = [tensor.shape for tensor in spec.weights]
-        self._weights = [
-            self._view(place, shape) for place, shape in zip(places[3 : 3 + len(shapes)], shapes, strict=True)
-        ]
-        self._gradients = [
-            self._view(place, shape) for place, shape in zip(places[3 + len(shapes) :], shapes, strict=True)
-        ]
+        self._memory = np.zeros(size + ALIGNMENT, np.uint8)
+        self._at = ctypes.c_void_p(-(-self._memory.ctypes.data // ALIGNMENT) * ALIGNMENT)
+        addresses = (ctypes.c_void_p * (4 + len(steps)))()
+        library.network_make(self._at, ctypes.byref(about), addresses)
+        labels, factors, noise, x, *results = addresses
+        self._x, self._y = self._view(x, self._batch, *spec.seen.shape), self._view(labels, self._batch, spec.y[0].size)
+        self._factors, self._noise = self._view(factors, self._batch, about.factor_size), self._view(noise, spec.noise)
+        self._answer = self._view(results[-1], self._batch, *(answer or (last.size,)))
+        for laid, result in zip(steps, results, strict=True):
+            if laid.step.operator == "constant":
+                self._view(result, self._batch, laid.shapes.result.size)[...] = laid.step.values
+        pairs = list(zip(about.weights[: len(spec.weights)], spec.weights, strict=True))
+        self._weights = [self._view(own.values, *tensor.shape) for own, tensor in pairs]
+        self._gradients = [self._view(own.gradient, *tensor.shape) for own, tensor in pairs]
+        self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
+        self._rule, self._rule_in_c = Rule(), about.rule.contents
 
     def weight(self, place: int) -> Float32:
         """See `Engine`."""
@@ -63,13 +70,52 @@ class NativeEngine:
         """See `Engine`."""
         return self._gradients[place]
 
-    def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:  # noqa: ARG002
+    def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
         """See `Engine`."""
-        return self._learn(x, y, learning_rate, in_place=False)
+        return self._learn(self._fill(x, y, draws), STORE, learning_rate)
 
-    def descend(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:  # noqa: ARG002
+    @contextmanager
+    def following(self, rule: Rule) -> Iterator[None]:
         """See `Engine`."""
-        return self._learn(x, y, -learning_rate, in_place=True)
+        arrays = rule.arrays()
+        for (place, name), array in arrays.items():
+            if array.dtype != np.float32 or not array.flags.c_contiguous or array.size != self._weights[place].size:
+                raise DataInvalid(
+                    f"{name} of weight {place} is {array.dtype} {list(array.shape)}: expected the weight's format"
+                )
+        try:
+            self._follow(rule, {key: array.ctypes.data for key, array in arrays.items()})
+            yield
+        finally:
+            self._follow(Rule(), dict.fromkeys(arrays))
+
+    def step(self, batch: Batch, learning_rate: float, draws: np.random.Generator) -> float:
+        """See `Engine`. Unless it must be clipped or has several parts, the gradient is applied block by block, and never stored."""
+        rule = self._rule
+        if batch.size <= self._batch and rule.is_plain:
+            return self._learn(self._fill(*batch.part(slice(None)), draws), DESCEND, -learning_rate)
+        self._set_rate(learning_rate)
+        if batch.size <= self._batch and rule.clip_norm is None:
+            return self._learn(self._fill(*batch.part(slice(None)), draws), UPDATE, 1.0)
+        loss = 0.0
+        for number, (x, y) in enumerate(batch.parts(self._batch)):
+            share = len(x) / batch.size
+            loss += share * self._learn(self._fill(x, y, draws), ACCUMULATE if number else STORE, share, share)
+        self._library.network_update(self._at)
+        return loss
+
+    def private_step(
+        self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
+    ) -> None:
+        """See `Engine`."""
+        total = noisy.noise()
+        for x, y in batch.parts(self._batch):
+            self._library.private_add(
+                self._at, self._fill(x, y, draws), noisy.clip_norm, CLIPPED_UNITS, total.ctypes.data
+            )
+            self._check_ids()
+        self._set_rate(learning_rate)
+        self._library.private_update(self._at, total.ctypes.data, noisy.unit)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """See `Engine`."""
@@ -81,40 +127,44 @@ class NativeEngine:
             self._x[: len(part)] = part
             self._library.network_answer(self._at, len(part))
             answers[begin : begin + len(part)] = self._answer[: len(part)]
+        self._check_ids()
         return answers
 
-    def _learn(self, x: Array, y: Mapping[str, Array], rate: float, *, in_place: bool) -> float:
-        (labels,) = y.values()
-        self._x[: len(x)] = x
-        self._y[: len(x)] = labels.reshape(len(x), *self._y.shape[1:])
-        loss: float = self._library.network_learn(self._at, len(x), rate, in_place)
+    def _follow(self, rule: Rule, addresses: Mapping[tuple[int, str], int | None]) -> None:
+        for (place, name), address in addresses.items():
+            setattr(self._about.weights[place], name, address)
+        self._rule, own, settings = rule, self._rule_in_c, {} if rule.optimizer is None else rule.optimizer.settings
+        own.optimizer = structures.OPTIMIZERS.index(None if rule.optimizer is None else rule.optimizer.name)
+        own.pull, own.longest = rule.proximal_mu, rule.clip_norm or 0
+        own.momentum, own.nesterov = settings.get("momentum", 0), bool(settings.get("nesterov"))
+        own.first_share, own.second_share = 1 - settings.get("beta_1", 0), 1 - settings.get("beta_2", 0)
+        own.epsilon = settings.get("optimizer_epsilon", 0)
+
+    def _set_rate(self, learning_rate: float) -> None:
+        optimizer = self._rule.optimizer
+        self._rule_in_c.rate = learning_rate if optimizer is None else optimizer.next_rate(learning_rate)
+        self._rule_in_c.shrink = self._rule.weight_decay * learning_rate
+
+    def _fill(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> int:
+        """Write the examples, and return their number. Random numbers are drawn for a whole batch, as for LiteRT."""
+        count = len(x)
+        self._x[:count] = x
+        self._y[:count] = y[self._label].reshape(count, -1)
+        if self._factors.size:
+            self._factors[:count] = y[SAMPLE_WEIGHT].reshape(count, -1)
+        if self._noise.size:
+            draws.random(dtype=np.float32, out=self._noise)
+        return count
+
+    def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:
+        loss: float = self._library.network_learn(self._at, count, mode, rate, share)
+        self._check_ids()
         return loss
 
-    def _view(self, begin: int, shape: tuple[int, ...]) -> Float32:
-        size = 4 * int(np.prod(shape, dtype=np.int64))
-        return self._memory[begin : begin + size].view(np.float32).reshape(shape)
+    def _check_ids(self) -> None:
+        if self._has_ids and self._library.network_had_unknown_id(self._at):
+            raise DataInvalid(UNKNOWN_ID)
 
-
-def _described(steps: Sequence[LaidStep], spec: TaskSpec) -> Description:
-    sizes = (ctypes.c_int64 * len(spec.weights))(*(tensor.size for tensor in spec.weights))
-    return Description(
-        (Step * len(steps))(*map(_in_c, steps)),
-        sizes,
-        spec.seen.size,
-        spec.y[0].size,
-        len(steps),
-        len(spec.weights),
-        spec.program_batch,
-        LOSSES.index(spec.loss),
-    )
-
-
-def _in_c(laid: LaidStep) -> Step:
-    step, source, computed = laid.step, laid.source, laid.computed
-    weight, bias = (*step.weights, -1, -1)[:2]
-    numbers = (
-        *(source.height, source.width, source.channels, computed.height, computed.width, computed.channels),
-        *(*laid.kernel, *step.strides, *laid.before, *step.size, step.relu, weight, bias),
-    )
-    sources = (ctypes.c_int32 * len(Step().sources))(*laid.sources)
-    return Step(OPERATORS.index(step.operator), len(laid.sources), sources, *numbers, step.scale, step.offset)
+    def _view(self, address: int, *shape: int) -> Float32:
+        begin = address - self._memory.ctypes.data
+        return self._memory[begin : begin + 4 * prod(shape)].view(np.float32).reshape(shape)

@@ -1,176 +1,126 @@
-"""Compute and check the shapes of everything that a plan's steps read and write, before the C code uses them."""
+"""Check a plan against its task, and compute the shapes of all that its steps read and write. The C code trusts the result."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from math import prod
+from dataclasses import dataclass
 from typing import Final
 
-from edgetrain.contracts import PlanStep, TaskSpec, TensorSpec
+from edgetrain.contracts import PlanStep, TaskSpec
+from edgetrain.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
 from edgetrain.errors import ProgramInvalid
+from edgetrain.runtime.native.shapes import KINDS, Image, Misfit, Shapes, image_of
 
 #: In the order of their numbers in C.
-OPERATORS: Final = (
-    "convolution",
-    "depthwise",
-    "dense",
-    "max_pooling",
-    "average_pooling",
-    "relu",
-    "sigmoid",
-    "rescaling",
-    "upsampling",
-    "add",
-    "concatenate",
-)
 LOSSES: Final = (
-    "softmax_cross_entropy",
-    "binary_crossentropy",
-    "mean_squared_error",
-    "mean_absolute_error",
-    "huber",
-    "hinge",
-    "squared_hinge",
+    *("softmax_cross_entropy", "binary_crossentropy", "mean_squared_error", "mean_absolute_error", "huber"),
+    *("hinge", "squared_hinge", "centres", "regions"),
 )
-#: Elements of one result over a whole batch.
+#: Elements of one array, over a whole batch: C has offsets of 32 bits.
 MOST_ELEMENTS: Final = 2**31 - 1
-#: Elements of a window that is pooled directly after a convolution: C stores the index of the highest one in a byte.
-MOST_POOLED: Final = 127
-RANK_OF_IMAGE, RANK_OF_SERIES = 3, 2
-
-
-@dataclass(frozen=True)
-class Image:
-    """The shape of a result. A vector is an image of one pixel, a series one of height 1."""
-
-    height: int
-    width: int
-    channels: int
-
-    @property
-    def size(self) -> int:
-        """Return the number of elements."""
-        return self.height * self.width * self.channels
+MOST_STEPS: Final = 4096
+#: Operators that only give their source another shape.
+VIEWS: Final = ("flatten", "reshape")
 
 
 @dataclass(frozen=True)
 class LaidStep:
-    """A step with its shapes: `computed` is the result before the pooling that directly follows a convolution."""
+    """A step that C computes. `sources` count only such steps, and `noise` is the index of its first random number."""
 
     step: PlanStep
     sources: tuple[int, ...]
-    source: Image
-    computed: Image
-    result: Image
-    kernel: tuple[int, int] = (1, 1)
-    before: tuple[int, int] = (0, 0)
+    images: tuple[Image, ...]
+    shapes: Shapes
+    noise: int
 
 
 def laid_out(spec: TaskSpec) -> list[LaidStep]:
-    """Return the steps of a plan, without `flatten`, because images and vectors have the same layout in memory.
+    """Return the steps of a plan, without those that only change a shape.
 
     Raises:
-        ProgramInvalid: the plan does not match the task's weights, its input or its loss.
+        ProgramInvalid: the plan does not match the task's weights, its input, its random numbers or its loss.
     """
-    results, numbers, steps = [_first(spec.seen)], [0], list[LaidStep]()
+    _check_sizes(spec)
+    results, numbers, steps, noise = [image_of(spec.seen.shape)], [0], list[LaidStep](), 0
     for place, step in enumerate(spec.plan, 1):
-        if max(step.sources) >= place:
-            raise _invalid(place, step, "it needs the result of a later step")
-        sources = [results[source] for source in step.sources]
-        if step.operator == "flatten":
-            results.append(Image(1, 1, sources[0].size))
-            numbers.append(numbers[step.sources[0]])
-            continue
-        laid = _laid(place, step, sources, spec.weights)
-        if min(laid.result.height, laid.result.width, laid.result.channels) < 1:
-            raise _invalid(place, step, f"nothing is left of {_words(laid.source)}")
-        if max(laid.result.size, laid.computed.size) * spec.program_batch > MOST_ELEMENTS:
-            raise _invalid(place, step, f"its result is larger than {MOST_ELEMENTS} numbers")
-        steps.append(replace(laid, sources=tuple(numbers[source] for source in step.sources)))
-        results.append(laid.result)
-        numbers.append(len(steps))
-    used = [weight for step in spec.plan for weight in step.weights]
-    if sorted(used) != list(range(len(spec.weights))):
-        raise ProgramInvalid(
-            f"the plan in task.json uses the weights {used[:20]}: expected each of {len(spec.weights)} once"
-        )
-    if not steps or numbers[-1] != len(steps) or spec.loss not in LOSSES:
-        raise ProgramInvalid(f"the plan in task.json has no last step, or none for the loss {spec.loss}")
-    wanted = 1 if spec.loss == LOSSES[0] else results[-1].size
-    if len(spec.y) != 1 or spec.y[0].size != wanted:
-        raise ProgramInvalid(f"the plan in task.json learns {wanted} numbers of an example: task.json has other labels")
+        try:
+            shapes = _shapes(step, results, spec)
+        except Misfit as error:
+            raise ProgramInvalid(f"step {place} of the plan in task.json ({step.operator}): {error}") from None
+        results.append(shapes.result)
+        if step.operator not in VIEWS:
+            sources, images = tuple(numbers[i] for i in step.sources), tuple(results[i] for i in step.sources)
+            steps.append(LaidStep(step, sources, images, shapes, noise))
+            noise += shapes.noise * spec.program_batch
+        numbers.append(numbers[step.sources[0]] if step.operator in VIEWS else len(steps))
+    _check_weights(spec)
+    unused = set(range(1, len(steps))) - {source for laid in steps for source in laid.sources}
+    if not steps or numbers[-1] != len(steps) or unused:
+        raise ProgramInvalid("the plan in task.json has no last step, or a step whose result is not used")
+    if noise != spec.noise:
+        raise ProgramInvalid(f"the plan in task.json needs {noise} random numbers: task.json has {spec.noise}")
+    _check_loss(spec, results[-1], steps[-1].shapes.result)
     return steps
 
 
-def _first(x: TensorSpec) -> Image:
-    if len(x.shape) == RANK_OF_IMAGE:
-        return Image(*x.shape)
-    return Image(1, *x.shape) if len(x.shape) == RANK_OF_SERIES else Image(1, 1, x.size)
+def _check_sizes(spec: TaskSpec) -> None:
+    if len(spec.plan) > MOST_STEPS:
+        raise ProgramInvalid(f"the plan in task.json has {len(spec.plan)} steps: expected at most {MOST_STEPS}")
+    for tensors, count in ((spec.weights, 1), ((spec.seen, *spec.y), spec.program_batch)):
+        for tensor in tensors:
+            if min(tensor.shape, default=1) < 1 or tensor.size * count > MOST_ELEMENTS:
+                raise ProgramInvalid(
+                    f"{tensor.name} in task.json is {list(tensor.shape)}: expected 1 to {MOST_ELEMENTS // count} numbers"
+                )
 
 
-def _laid(place: int, step: PlanStep, sources: Sequence[Image], weights: Sequence[TensorSpec]) -> LaidStep:
-    source, (down, right) = sources[0], step.size
-    many, kernels = ("add", "concatenate"), ("convolution", "depthwise", "dense")
-    if len(sources) > 1 and step.operator not in many:
-        raise _invalid(place, step, f"it has {len(sources)} sources: expected one")
-    if step.operator in kernels:
-        return _with_kernel(place, step, source, weights)
-    if step.weights or step.relu:
-        raise _invalid(place, step, "it has weights or a relu: expected none")
-    result = source
-    if step.operator == "upsampling":
-        result = Image(source.height * down, source.width * right, source.channels)
-    elif step.operator in ("max_pooling", "average_pooling"):
-        result = Image(source.height // down, source.width // right, source.channels)
-    elif step.operator == "concatenate":
-        if len({(image.height, image.width) for image in sources}) > 1:
-            raise _invalid(place, step, "it joins images of different sizes")
-        result = replace(source, channels=sum(image.channels for image in sources))
-    elif step.operator == "add" and len(set(sources)) > 1:
-        raise _invalid(place, step, "it adds different shapes")
-    return LaidStep(step, step.sources, source, result, result)
-
-
-def _with_kernel(place: int, step: PlanStep, source: Image, weights: Sequence[TensorSpec]) -> LaidStep:
-    """Lay out a step with weights in Keras's shapes."""
-    if not step.weights or max(step.weights) >= len(weights):
-        raise _invalid(place, step, f"it has the weights {list(step.weights)} of {len(weights)}")
-    kernel, *biases = (weights[weight].shape for weight in step.weights)
-    if step.operator == "dense":
-        result = Image(1, 1, kernel[-1])
-        wanted: tuple[int, ...] = (source.size, kernel[-1])
-        laid = LaidStep(step, step.sources, Image(1, 1, source.size), result, result)
-    else:
-        *size, _, last = (1, *kernel) if len(kernel) == RANK_OF_IMAGE else kernel
-        if len(size) != len(step.strides):
-            raise _invalid(place, step, f"its kernel is {list(kernel)}")
-        filters = last if step.operator == "convolution" else source.channels
-        rows, top = _extent(source.height, size[0], step.strides[0], step.padding)
-        columns, left = _extent(source.width, size[1], step.strides[1], step.padding)
-        computed = Image(rows, columns, filters)
-        pooled = Image(rows // step.size[0], columns // step.size[1], filters)
-        wanted = (*kernel[:-2], source.channels, filters if step.operator == "convolution" else 1)
-        laid = LaidStep(step, step.sources, source, computed, pooled, (size[0], size[1]), (top, left))
-        is_plain = step.strides == step.size == (1, 1)
-        if prod(step.size) > MOST_POOLED or (step.operator == "depthwise" and not is_plain):
-            raise _invalid(place, step, f"strides {step.strides} and a pool of {step.size}")
-    if kernel != wanted or any(bias != (laid.computed.channels,) for bias in biases):
-        raise _invalid(
-            place, step, f"its weights are {[kernel, *biases]}: expected a kernel {list(wanted)} and its bias"
+def _shapes(step: PlanStep, results: Sequence[Image], spec: TaskSpec) -> Shapes:
+    kind = KINDS[step.operator]
+    if max(step.sources, default=0) >= len(results):
+        raise Misfit("it needs the result of a later step")
+    if not kind.sources[0] <= len(step.sources) <= kind.sources[1]:
+        raise Misfit(f"it has {len(step.sources)} sources: expected {_between(*kind.sources)}")
+    if not kind.weights[0] <= len(step.weights) <= kind.weights[1] or len(step.penalties) > len(step.weights):
+        raise Misfit(
+            f"it has {len(step.weights)} weights and {len(step.penalties)} penalties: expected {_between(*kind.weights)}"
         )
-    return laid
+    if max(step.weights, default=-1) >= len(spec.weights):
+        raise Misfit(f"it has the weights {list(step.weights)} of {len(spec.weights)}")
+    if others := step.model_dump().keys() - {"operator", "sources", "weights", "penalties", *kind.settings}:
+        raise Misfit(f"it has {min(others)}: expected none")
+    is_relu = step.relu or step.operator == "relu"
+    if step.activation if is_relu else step.leak or step.cap:
+        raise Misfit("it has settings of two activations")
+    sources = [results[source] for source in step.sources]
+    shapes = kind.shapes(step, sources, [spec.weights[weight].shape for weight in step.weights])
+    if min(shapes.result) < 1:
+        raise Misfit(f"nothing is left of {sources[0]}")
+    if max(shapes.result.size, shapes.largest) * spec.program_batch > MOST_ELEMENTS:
+        raise Misfit(f"its result is larger than {MOST_ELEMENTS} numbers")
+    return shapes
 
 
-def _extent(extent: int, kernel: int, stride: int, padding: str) -> tuple[int, int]:
-    """Return the number of a kernel's positions along an axis, and the zeros before the first, as in Keras."""
-    if padding == "valid":
-        return (extent - kernel) // stride + 1, 0
-    places = -(-extent // stride)
-    return places, max((places - 1) * stride + kernel - extent, 0) // 2
+def _check_weights(spec: TaskSpec) -> None:
+    """Check that each weight is used once, because the engine changes it as soon as its step has its gradient."""
+    used = [weight for step in spec.plan for weight in step.weights]
+    if not used or sorted(used) != list(range(len(spec.weights))):
+        raise ProgramInvalid(
+            f"the plan in task.json uses the weights {used[:20]}: expected each of {len(spec.weights)} once"
+        )
+    moving = [weight for step in spec.plan if step.operator == "batch_normalization" for weight in step.weights[-2:]]
+    if sorted(moving) != [i for i, tensor in enumerate(spec.weights) if tensor.name in spec.statistics]:
+        raise ProgramInvalid(f"the plan in task.json has the statistics {moving[:20]}: task.json names others")
 
 
-def _words(image: Image) -> str:
-    return f"an image of {image.height} x {image.width} x {image.channels}"
+def _check_loss(spec: TaskSpec, answer: Image, computed: Image) -> None:
+    if spec.loss not in LOSSES or len(spec.y) != 1:
+        raise ProgramInvalid(f"the plan in task.json has no last step for the loss {spec.loss} of {len(spec.y)} labels")
+    labels = spec.y[0].size
+    if spec.loss in ("centres", "regions"):
+        fits = answer == computed and answer.channels > BOX_NUMBERS and not (labels % OBJECT_NUMBERS or spec.steps)
+    else:
+        fits = answer.size == labels * (answer.channels if spec.loss == "softmax_cross_entropy" else 1)
+    if not fits:
+        raise ProgramInvalid(f"the plan in task.json ends with {answer}: task.json has other labels")
 
 
-def _invalid(place: int, step: PlanStep, why: str) -> ProgramInvalid:
-    return ProgramInvalid(f"step {place} of the plan in task.json ({step.operator}): {why}")
+def _between(least: int, most: int) -> str:
+    return f"{least} to {most}" if least < most else str(most or "none")

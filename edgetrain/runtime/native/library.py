@@ -8,45 +8,13 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 
+from edgetrain.runtime.native.structures import FORMAT, Description
+
 #: Output folder of `build.py`; wheels and the functions' layer have the libraries here too.
 FOLDER: Final = Path(__file__).parent / "libraries"
 #: Python's name of a machine -> ours.
 MACHINES: Final = {"x86_64": "x86_64", "amd64": "x86_64", "aarch64": "arm64", "arm64": "arm64"}
 SYSTEMS: Final = {"linux": "linux", "darwin": "macos"}
-#: The most results that a step reads.
-MOST_SOURCES: Final = 8
-
-
-class Step(ctypes.Structure):
-    """The struct `Step` of `network.h`."""
-
-    _fields_ = (
-        ("operator", ctypes.c_int32),
-        ("source_count", ctypes.c_int32),
-        ("sources", ctypes.c_int32 * MOST_SOURCES),
-        *(
-            (name, ctypes.c_int32)
-            for name in (
-                *("height", "width", "channels", "rows", "columns", "filters"),
-                *("kernel_height", "kernel_width", "stride_down", "stride_right", "top", "left"),
-                *("pool_height", "pool_width", "relu", "weight", "bias"),
-            )
-        ),
-        ("scale", ctypes.c_float),
-        ("offset", ctypes.c_float),
-    )
-
-
-class Description(ctypes.Structure):
-    """The struct `Description` of `network.h`."""
-
-    _fields_ = (
-        ("steps", ctypes.POINTER(Step)),
-        ("weight_sizes", ctypes.POINTER(ctypes.c_int64)),
-        ("input_size", ctypes.c_int64),
-        ("label_size", ctypes.c_int64),
-        *((name, ctypes.c_int32) for name in ("step_count", "weight_count", "batch", "loss")),
-    )
 
 
 class LibraryOutdated(OSError):
@@ -78,17 +46,19 @@ class Library:
             exported.restype, exported.argtypes = result, arguments
             return exported
 
-        if function("network_format", ctypes.c_int)() != 1000 * ctypes.sizeof(Step) + ctypes.sizeof(Description):
+        number, single, whole, small = ctypes.c_double, ctypes.c_float, ctypes.c_int64, ctypes.c_int
+        if function("network_format", whole)() != FORMAT:
             raise LibraryOutdated(f"{path} has another format")
-        self.network_bytes = function("network_bytes", ctypes.c_int64, description)
-        self.network_make = function("network_make", None, pointer, description)
-        self.network_parts = function("network_parts", None, pointer, ctypes.POINTER(ctypes.c_int64))
-        self.network_answer = function("network_answer", None, pointer, ctypes.c_int)
-        self.network_learn = function(
-            "network_learn", ctypes.c_double, pointer, ctypes.c_int, ctypes.c_float, ctypes.c_int
-        )
-        number, whole = ctypes.c_double, ctypes.c_int64
-        self.sums_add = function("sums_add", ctypes.c_int, pointer, pointer, whole, number, ctypes.c_float, number)
+        self.network_bytes = function("network_bytes", whole, description)
+        self.network_make = function("network_make", None, pointer, description, ctypes.POINTER(pointer))
+        self.network_answer = function("network_answer", None, pointer, small)
+        self.network_learn = function("network_learn", number, pointer, small, small, single, single)
+        self.network_update = function("network_update", None, pointer)
+        self.network_had_unknown_id = function("network_had_unknown_id", small, pointer)
+        self.private_add = function("private_add", None, pointer, small, number, number, pointer)
+        self.private_update = function("private_update", None, pointer, pointer, number)
+        self.noise_fill = function("noise_fill", None, pointer, ctypes.c_char_p, pointer, whole)
+        self.sums_add = function("sums_add", small, pointer, pointer, whole, number, single, number)
 
 
 def file_name(system: str, machine: str) -> str:

@@ -1,4 +1,4 @@
-"""The matrices of Winograd's minimal filtering, as used in C: y = A^T ((G w) * (B x)), for kernels of 3 and 5 and tiles of 8.
+"""The matrices of Winograd's minimal filtering, as used in C: y = A^T ((G w) * (B x)), for the sizes in `METHODS`.
 
 They follow from multiplying polynomials at points and at infinity, transposed (S. Winograd, "Arithmetic Complexity of Computations", 1980).
 """
@@ -10,19 +10,19 @@ from typing import Final
 
 Matrix = list[list[Fraction]]
 
-KERNELS: Final = (3, 5)
-#: Small numbers, whose powers stay small. Each point is followed by its negative, because `winograd.h` computes both at once.
+#: The size of a kernel, and that of its tiles.
+METHODS: Final = ((3, 6), (3, 8), (5, 8))
+#: Small numbers, whose powers stay small. Each point is followed by its negative, because `tiles.c` computes both at once.
 POINTS: Final = tuple(map(Fraction, ("0", "1/2", "-1/2", "1", "-1", "2", "-2")))
 
 
-def minimal_filtering(kernel: int, points: Sequence[Fraction] = POINTS) -> tuple[Matrix, Matrix, Matrix]:
-    """Return A [tile, results], G [tile, kernel] and B [tile, tile]; a tile has one element more than there are points."""
-    tile = len(points) + 1
+def minimal_filtering(kernel: int, tile: int) -> tuple[Matrix, Matrix, Matrix]:
+    """Return A [tile, results], G [tile, kernel] and B [tile, tile]."""
+    points = POINTS[: tile - 1]
     inverse = _inverse(_powers(points, tile))
     results, filters, images = _powers(points, tile + 1 - kernel), _powers(points, kernel), _turned(inverse)
-    for i in range(
-        tile
-    ):  # moves a factor between rows of two matrices: rounding errors are smallest if both have the same size
+    # Move a factor between rows of two matrices: rounding errors are smallest if both have the same size.
+    for i in range(tile):
         size = sum(map(abs, images[i])) / sum(map(abs, filters[i]))
         scale = Fraction(2) ** round(log2(size) / 2)
         filters[i] = [value * scale for value in filters[i]]
@@ -33,10 +33,10 @@ def minimal_filtering(kernel: int, points: Sequence[Fraction] = POINTS) -> tuple
 def header() -> str:
     """Return `matrices.h`."""
     lines = ["/* Made by matrices.py. */"]
-    for kernel in KERNELS:
-        for name, matrix in zip("AGB", minimal_filtering(kernel), strict=True):
-            rows = ", ".join("{" + ", ".join(f"{float(value).hex()}f" for value in row) + "}" for row in matrix)
-            lines.append(f"static const float {name}_{kernel}[{len(matrix)}][{len(matrix[0])}] = {{{rows}}};")
+    for kernel, tile in METHODS:
+        for name, matrix in zip("AGB", minimal_filtering(kernel, tile), strict=True):
+            numbers = ", ".join(f"{float(value).hex()}f" for row in matrix for value in row)
+            lines.append(f"static const float {name}_{kernel}_{tile}[] = {{{numbers}}};")
     return "\n".join(lines) + "\n"
 
 

@@ -85,12 +85,11 @@ def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
     spec, halves, learner = model.spec, model.halves, model.learner
     report(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)")
     with quiet():
-        slow = exporting.slow_because(learner, spec)
+        slow = None if spec.plan else exporting.unplanned_because(learner, spec)
     if not spec.weights:
         report("all layers of this model are frozen: training will not change it")
-    elif slow is not None and not (halves and halves.is_joined):  # no other layers would make joined features faster
-        ways = exporting.ways_of_layers(learner, spec)
-        report(f"this model uses TensorFlow's gradients, which makes training slower: {slow}{ways and f'. {ways}'}")
+    elif slow is not None:
+        report(f"this model trains in LiteRT, which is slower than the engine in C: {slow}")
     with quiet():
         program = exporting.export_program(learner, spec, front=halves and halves.front)
     report("checking the program against Keras")

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 import keras
 import tensorflow as tf
@@ -18,9 +18,9 @@ from edgetrain.tasks.compiler.differentiating.learning import mean_of
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
 from edgetrain.tasks.compiler.half_precision import halved
-from edgetrain.tasks.compiler.lowering import NoFastForm, layers_without_fast_form, lower
+from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.lowering.network import Network
-from edgetrain.tasks.compiler.lowering.planning import plan_of
+from edgetrain.tasks.compiler.planning import NoPlan, plan_of
 from edgetrain.tasks.compiler.variables import (
     constrained_of,
     is_in_layers_order,
@@ -29,8 +29,6 @@ from edgetrain.tasks.compiler.variables import (
 )
 
 Tensor = Any
-#: How many layers an error message names.
-MOST_NAMED: Final = 10
 
 
 def seeded(build: Callable[[], Any], seed: int) -> Any:
@@ -125,13 +123,13 @@ def differentiated(model: Any, spec: TaskSpec) -> Differentiated | None:
     return None if slow_because(model, spec) is None else Differentiated(model, spec)
 
 
-def ways_of_layers(model: Any, spec: TaskSpec) -> str:
-    """Return a sentence that names the layers without a fast form, or an empty string if no single layer is the reason."""
-    slow = [f"{layer.name} ({type(layer).__name__})" for layer in layers_without_fast_form(model, spec.program_batch)]
-    if not slow:
-        return ""
-    more = f" and {len(slow) - MOST_NAMED} more" if len(slow) > MOST_NAMED else ""
-    return f"Layers without an optimised implementation: {', '.join(slow[:MOST_NAMED])}{more}."
+def unplanned_because(model: Any, spec: TaskSpec) -> str | None:
+    """Return why the engine in C cannot train the model, or None if it can."""
+    try:
+        plan_of(model, spec, [*program_variables(model).values()])
+    except NoPlan as error:
+        return str(error)
+    return None
 
 
 def _lowered(model: Any, spec: TaskSpec) -> Network:
@@ -149,14 +147,14 @@ def _lowered(model: Any, spec: TaskSpec) -> Network:
 
 
 def with_layers_of(model: Any, spec: TaskSpec) -> TaskSpec:
-    """Return `spec` with what hosts need for the model's layers: a plan for the engine in C, or statistics and random numbers."""
+    """Return `spec` with what hosts need for the model's layers: statistics, random numbers, and a plan for the engine in C."""
     spec = spec.model_copy(update={"constrained": constrained_of(model)})
+    if (network := differentiated(model, spec)) is not None:
+        spec = spec.model_copy(update={"noise": network.noise, "statistics": statistics_of(model)})
     try:
-        return spec.model_copy(update={"plan": plan_of(_lowered(model, spec))})
-    except NoFastForm:
-        pass
-    noise = Differentiated(model, spec).noise
-    return spec.model_copy(update={"statistics": statistics_of(model), "noise": noise})
+        return spec.model_copy(update={"plan": plan_of(model, spec, [*program_variables(model).values()])})
+    except NoPlan:
+        return spec  # a build says why (`unplanned_because`)
 
 
 def signatures_of(

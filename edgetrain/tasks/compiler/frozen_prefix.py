@@ -26,14 +26,10 @@ SEED: Final = 17
 
 @dataclass(frozen=True)
 class Halves:
-    """`front` computes an example's features, and `head` computes the model's output from them. They share the model's layers.
-
-    `is_joined`: the features are several tensors in one row, which the head cuts apart again.
-    """
+    """`front` computes an example's features, and `head` computes the model's output from them. They share the model's layers."""
 
     front: Any
     head: Any
-    is_joined: bool = False
 
     @property
     def features(self) -> TensorSpec:
@@ -60,7 +56,7 @@ def halves_of(model: Any) -> Halves | None:
         return None
     head.loss, head.own_metrics = model.loss, getattr(model, "own_metrics", {})
     setattr(head, NAMES, {id(variable): name for name, variable in weights.items()})
-    return Halves(front, head, len(cut.features) > 1)
+    return Halves(front, head)
 
 
 def frozen_numbers(model: Any) -> int:

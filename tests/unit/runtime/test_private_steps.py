@@ -43,7 +43,7 @@ def step_of(program, base, x, y, settings, rows=None) -> np.ndarray:
 
 @pytest.fixture
 def no_noise(monkeypatch):
-    monkeypatch.setattr(private_steps, "discrete_gaussian", lambda _seed, _first, count, _: np.zeros(count, np.int64))
+    monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, out: out.fill(0))
 
 
 @pytest.fixture

@@ -12,6 +12,6 @@ Images are stored as [height, width * batch, channels]: a vertical shift is a sl
 from edgetrain.tasks.compiler.lowering.chain import Chain
 from edgetrain.tasks.compiler.lowering.rows import NoFastForm, layers_in_order, title_of
 from edgetrain.tasks.compiler.lowering.settings import weight_names
-from edgetrain.tasks.compiler.lowering.walk import layers_without_fast_form, lower
+from edgetrain.tasks.compiler.lowering.walk import lower
 
-__all__ = ["Chain", "NoFastForm", "layers_in_order", "layers_without_fast_form", "lower", "title_of", "weight_names"]
+__all__ = ["Chain", "NoFastForm", "layers_in_order", "lower", "title_of", "weight_names"]

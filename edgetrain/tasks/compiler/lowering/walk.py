@@ -82,26 +82,6 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
     return Network(parts, FAST_LOSSES[loss])
 
 
-def layers_without_fast_form(model: Any, batch: int) -> list[Any]:
-    """Return the layers that have no fast form even on their own, from input to output."""
-    slow = list[Any]()
-    try:
-        rows = rows_of(model)
-    except NoFastForm:
-        return slow
-    for row in rows:
-        if row.meeting is not None and type(row.meeting) not in (layers.Add, layers.Concatenate):
-            slow.append(row.meeting)
-        for layer in row.layers:
-            shape = tuple(layer._inbound_nodes[-1].input_tensors[0].shape[1:])
-            seen = replace(_seen_first(shape, batch), raw=False)
-            try:
-                _Walk([layer], seen, batch, series=len(shape) == RANK_OF_SERIES, is_last=True).blocks()
-            except NoFastForm:
-                slow.append(layer)
-    return slow
-
-
 @dataclass(frozen=True)
 class Seen:
     """The input of the next layer: an image (a series has height 1), or a vector for each example; if it is neither, it has another rank.

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 import tensorflow as tf
 
-from edgetrain.runtime.native.matrices import KERNELS, POINTS, minimal_filtering
+from edgetrain.runtime.native.matrices import METHODS, POINTS, minimal_filtering
 from edgetrain.tasks.compiler.lowering.convolution import ConvBlock, Kernel
 from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, matmul
 
@@ -38,7 +38,7 @@ class Axis:
 def is_worth_it(kernel: Kernel) -> bool:
     """Return whether tiles save enough multiplications to justify the transforms."""
     size, out, channels = kernel.height, kernel.out, kernel.source.channels
-    if size != kernel.width or size not in KERNELS or min(channels, out.channels) < FEWEST_CHANNELS:
+    if size != kernel.width or (size, TILE) not in METHODS or min(channels, out.channels) < FEWEST_CHANNELS:
         return False
     if out.height * out.width < FEWEST_PLACES:
         return False
@@ -97,7 +97,7 @@ def _tiles(extent: int, kernel: int) -> int:
 @lru_cache
 def _axis(source: int, out: int, kernel: int, before: int) -> Axis:
     """Make the matrices for an axis with `before` zeros in front of the image."""
-    results, filters, images = (np.array(matrix, np.float64) for matrix in minimal_filtering(kernel))
+    results, filters, images = (np.array(matrix, np.float64) for matrix in minimal_filtering(kernel, TILE))
     tiles, step = _tiles(out, kernel), TILE + 1 - kernel
     cut, join = np.zeros((TILE, tiles, source)), np.zeros((out, TILE, tiles))
     for tile in range(tiles):

@@ -5,6 +5,8 @@
 #ifndef EDGETRAIN_CHACHA
 #define EDGETRAIN_CHACHA
 
+#include <stdint.h>
+#include <string.h>
 #include "vectors.h"
 
 enum { ROUNDS = 20, BLOCKS = 16, PAGE = 16 * BLOCKS }; /* a page has the words of BLOCKS blocks */

@@ -1,6 +1,9 @@
 /* Secret discrete Gaussian noise, computed with whole numbers only. `noise.py` explains the method, makes the tables and proves the
    bound. A key gives the same numbers for any L. */
+#include <stdint.h>
+#include <string.h>
 #include "chacha.h"
+#include "linkage.h"
 #include "vectors.h"
 
 /* A number's first word has, from its lowest bit: a column of the alias table, a height in it, the sign, and SPARE_BITS of the place. */

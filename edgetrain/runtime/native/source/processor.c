@@ -1,7 +1,8 @@
 /* Return the build that this processor can run: 4 with AVX-512, 3 with AVX2, 0 with neither. */
 #include <cpuid.h>
+#include "linkage.h"
 
-int processor_level(void) {
+int EXPORTED processor_level(void) {
     unsigned a, b, c, d, low, high;
     const unsigned fma = 1u << 12, saves = 1u << 27, avx2 = 1u << 5, wide = 1u << 16 | 1u << 17 | 1u << 30 | 1u << 31; /* F, DQ, BW, VL */
     if (!__get_cpuid(1, &a, &b, &c, &d) || (c & (fma | saves)) != (fma | saves)) return 0;

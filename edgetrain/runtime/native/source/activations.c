@@ -1,0 +1,78 @@
+/* Keras's activations, each with its derivative. */
+#include "activations.h"
+#include "functions.h"
+#include "network.h"
+#include "vectors.h"
+
+typedef struct { vf value, slope; } Point;
+
+/* x times the normal distribution function, by formula 26.2.17 of Abramowitz and Stegun (1964), whose error is below 7.5e-8. */
+INLINE Point gelu(vf x) {
+    const vf density = 0.398942280f * exponential(-0.5f * x * x), t = 1.f / (1.f + 0.2316419f * absolute(x));
+    const vf tail = density * t * (0.319381530f + t * (-0.356563782f + t * (1.781477937f + t * (-1.821255978f + t * 1.330274429f))));
+    const vf below = pick(x < ZERO, tail, 1.f - tail);
+    return (Point){x * below, below + x * density};
+}
+
+INLINE Point hard_sigmoid(vf x) {
+    const vf shifted = x + 3.f;
+    return (Point){ramp(shifted, 0, 6) * (1.f / 6), kept((shifted > 0.f) & (shifted < 6.f), ZERO + 1.f / 6)};
+}
+
+/* Return x times a function of x. */
+INLINE Point gated(vf x, Point gate) { return (Point){x * gate.value, gate.value + x * gate.slope}; }
+
+INLINE Point elu(vf x, float alpha, float scale) {
+    const vf e = exponential(x) * (alpha * scale);
+    return (Point){pick(x > ZERO, x * scale, e - alpha * scale), pick(x > ZERO, ZERO + scale, e)};
+}
+
+INLINE Point curve(const int activation, vf x) {
+    vf y;
+    switch (activation) {
+    case SIGMOID: return y = sigmoid(x), (Point){y, y * (1.f - y)};
+    case TANH: return y = hyperbolic_tangent(x), (Point){y, 1.f - y * y};
+    case GELU: return gelu(x);
+    case GELU_TANH: /* (1 + tanh(u)) / 2 is sigmoid(2 u) */
+        y = sigmoid(1.595769122f * x * (1.f + 0.044715f * x * x));
+        return gated(x, (Point){y, y * (1.f - y) * 1.595769122f * (1.f + 3 * 0.044715f * x * x)});
+    case SILU: return y = sigmoid(x), gated(x, (Point){y, y * (1.f - y)});
+    case HARD_SIGMOID: return hard_sigmoid(x);
+    case HARD_SILU: return gated(x, hard_sigmoid(x));
+    case ELU: return elu(x, 1, 1);
+    case SELU: return elu(x, 1.673263242f, 1.050700987f);
+    case SOFTPLUS: return (Point){softplus(x), sigmoid(x)};
+    case SOFTSIGN: return y = 1.f / (1.f + absolute(x)), (Point){x * y, y * y};
+    default: return y = hyperbolic_tangent(softplus(x)), gated(x, (Point){y, (1.f - y * y) * sigmoid(x)});
+    }
+}
+
+INLINE void along(const int activation, const float *x, float *y, float *slopes, long count) {
+    for (long i = 0; i < count; i += L) {
+        const Point point = curve(activation, V(x + i));
+        put(y + i, point.value, count - i);
+        if (slopes) put(slopes + i, point.slope, count - i);
+    }
+}
+
+void activate(const Network *net, const Node *node, const float *x, long begin, long count) {
+    const float leak = node->step.leak, cap = node->step.cap;
+    float *y = node->result + begin, *slopes = net->training && node->slopes ? node->slopes + begin : 0;
+#define CASE(activation) case activation: along(activation, x, y, slopes, count); break;
+    switch (node->step.activation) {
+    case LINEAR: if (x != y) copy(y, x, count, 0); break;
+    case RELU: for (long i = 0; i < count; i += L) put(y + i, ramp(V(x + i), leak, cap), count - i); break;
+    CASE(SIGMOID) CASE(TANH) CASE(GELU) CASE(GELU_TANH) CASE(SILU) CASE(HARD_SIGMOID) CASE(HARD_SILU)
+    CASE(ELU) CASE(SELU) CASE(SOFTPLUS) CASE(SOFTSIGN) CASE(MISH)
+    }
+}
+
+void deactivate(const Node *node, long begin, long count) {
+    const float leak = node->step.leak, cap = node->step.cap, *y = node->result + begin;
+    float *due = node->due + begin;
+    if (is_curved(&node->step)) {
+        const float *slopes = node->slopes + begin;
+        for (long i = 0; i < count; i += L) put(due + i, V(due + i) * V(slopes + i), count - i);
+    } else if (node->step.activation == RELU)
+        for (long i = 0; i < count; i += L) put(due + i, before_ramp(V(due + i), V(y + i), leak, cap), count - i);
+}

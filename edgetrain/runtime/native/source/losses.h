@@ -1,0 +1,11 @@
+/* The losses of a network. `edgetrain/tasks/compiler/lowering/losses.py` has the same equations for LiteRT. */
+#ifndef EDGETRAIN_LOSSES
+#define EDGETRAIN_LOSSES
+
+#include "linkage.h"
+#include "network.h"
+
+/* Return the mean loss of the last node's results, and write `rate` times its gradient to that node. */
+double mean_loss(const Network *net, const Node *last, int batch, float rate) LINKED(mean_loss);
+
+#endif

@@ -1,0 +1,56 @@
+/* Run a network's steps forward and backward. Single-threaded; results are reproducible on one type of processor. */
+#include "passes.h"
+#include "linkage.h"
+#include "losses.h"
+#include "network.h"
+#include "subnormals.h"
+#include "updates.h"
+
+static void answer(Network *net, int batch) {
+    for (Node *node = net->nodes + 1; node <= net->nodes + net->about.step_count; node++)
+        if (node->operator->forward) node->operator->forward(net, node, batch);
+}
+
+double learn(Network *net, int batch, float factor) {
+    Node *const input = net->nodes, *const last = input + net->about.step_count;
+    net->training = 1;
+    input->result += net->first * input->size;
+    answer(net, batch);
+    const double loss = mean_loss(net, last, batch, net->rate * factor);
+    for (Node *node = input; node <= last; node++) node->has_due = 0;
+    for (Node *node = last; node > input; node--) if (node->learns) node->operator->backward(net, node, batch);
+    input->result -= net->first * input->size;
+    return loss;
+}
+
+/* Compute the output for the examples in the input. */
+void PUBLIC(network_answer)(Network *net, int batch) {
+    const unsigned before = flush_subnormals();
+    net->training = 0;
+    answer(net, batch);
+    restore_subnormals(before);
+}
+
+/* Return the mean loss of the examples in the input. Use `rate` times its gradients, and `share` times the statistics' changes, as
+   `mode` says. */
+double PUBLIC(network_learn)(Network *net, int batch, int mode, float rate, float share) {
+    const unsigned before = flush_subnormals();
+    net->mode = mode, net->rate = rate, net->share = share;
+    const double loss = learn(net, batch, 1);
+    restore_subnormals(before);
+    return loss;
+}
+
+/* Change the weights by the rule, for the stored gradients. */
+void PUBLIC(network_update)(Network *net) {
+    const unsigned before = flush_subnormals();
+    update_all(net);
+    restore_subnormals(before);
+}
+
+/* Return 1 if an embedding got an id without a row since the last call. */
+int PUBLIC(network_had_unknown_id)(Network *net) {
+    const int had = net->has_unknown_id;
+    net->has_unknown_id = 0;
+    return had;
+}

@@ -1,0 +1,119 @@
+/* Matrix products in blocks: a panel of b stays in the first-level cache, and a tile of the result in registers. */
+#include "products.h"
+#include <stdint.h>
+#include "vectors.h"
+
+#if defined(__AVX512F__) || defined(__aarch64__)
+enum { REGISTERS = 32, WIDEST = 4 }; /* WIDEST: vectors in a tile's row */
+#else
+enum { REGISTERS = 16, WIDEST = 2 };
+#endif
+enum { TALLEST = 8, PANEL = 8192, MOST_DEPTH = 512, MOST_ROWS = 384 };
+#define HEIGHT(width) ((REGISTERS - 1 - (width)) / (width) < TALLEST ? (REGISTERS - 1 - (width)) / (width) : TALLEST)
+
+/* A block of a product. `last` is the number of columns in the last vector. */
+typedef struct {
+    const float *a, *b, *bias;
+    float *c;
+    const int32_t *rows, *depths, *outs;
+    long depth, b_step, last;
+    int add;
+} Block;
+
+/* Compute `count` tiles of MR rows and NR vectors, from row m on. */
+INLINE void tiles(const int MR, const int NR, const Block *block, long m, long count) {
+    for (; count; count--, m += MR) {
+        const float *rows[TALLEST], *b = block->b;
+        vf sums[TALLEST][4];
+        UNROLL for (int i = 0; i < MR; i++) rows[i] = block->a + block->rows[m + i];
+        UNROLL for (int n = 0; n < NR; n++) {
+            const vf first = block->bias ? V(block->bias + n * L) : ZERO;
+            UNROLL for (int i = 0; i < MR; i++) sums[i][n] = first;
+        }
+        const long b_step = block->b_step;
+        _Pragma("clang loop unroll_count(2)")
+        for (const int32_t *k = block->depths, *end = k + block->depth; k < end; k++, b += b_step) {
+            const long at = *k;
+            vf row[4];
+            UNROLL for (int n = 0; n < NR; n++) row[n] = V(b + n * L);
+            UNROLL for (int i = 0; i < MR; i++) UNROLL for (int n = 0; n < NR; n++) sums[i][n] += rows[i][at] * row[n];
+        }
+        float *c = block->c;
+        const int32_t *outs = block->outs + m;
+        const long last = block->last;
+#define WRITE(add, last)                                                                                                         \
+    UNROLL for (int i = 0; i < MR; i++) {                                                                                        \
+        float *to = c + outs[i];                                                                                                 \
+        UNROLL for (int n = 0; n < NR; n++) give(to + n * L, sums[i][n], n == NR - 1 ? last : L, add);                           \
+    }
+        if (last >= L && block->add) WRITE(1, L)
+        else if (last >= L) WRITE(0, L)
+        else if (block->add) WRITE(1, last)
+        else WRITE(0, last)
+    }
+}
+
+typedef void Tiles(const Block *block, long m, long count);
+#define DEFINE(MR, NR)                                                                                                           \
+    static void tiles_##MR##_##NR(const Block *block, long m, long count) {                                                      \
+        if (MR <= HEIGHT(NR) && NR <= WIDEST) tiles(MR, NR, block, m, count);                                                    \
+    }
+#define NAME(MR, NR) tiles_##MR##_##NR,
+#define EACH(F, NR) F(1, NR) F(2, NR) F(3, NR) F(4, NR) F(5, NR) F(6, NR) F(7, NR) F(8, NR)
+EACH(DEFINE, 1) EACH(DEFINE, 2) EACH(DEFINE, 3) EACH(DEFINE, 4)
+static Tiles *const TILES[4][TALLEST] = {{EACH(NAME, 1)}, {EACH(NAME, 2)}, {EACH(NAME, 3)}, {EACH(NAME, 4)}};
+
+void turn(float *to, long to_step, const float *from, long from_step, long rows, long columns) {
+    for (long k = 0; k < rows; k += L) for (long n = 0; n < columns; n += L) {
+        vf square[L];
+        const float *row = from + k * from_step + n;
+        if (rows - k >= L) UNROLL for (int i = 0; i < L; i++) square[i] = V(row + i * from_step);
+        else UNROLL for (int i = 0; i < L; i++) square[i] = i < rows - k ? V(row + i * from_step) : ZERO;
+        transpose(square);
+        UNROLL for (int i = 0; i < L; i++) V(to + (n + i) * to_step + k) = square[i];
+    }
+}
+
+/* Return the offsets of `count` indices from `first` on. Without a table they are written to `room`, relative to the first. */
+INLINE const int32_t *offsets(Axis axis, long first, long count, int32_t *room) {
+    if (axis.at) return axis.at + first;
+    for (long i = 0; i < count; i += L) UNROLL for (int j = 0; j < L; j++) room[i + j] = (int32_t)((uint32_t)(i + j) * (uint32_t)axis.step);
+    return room;
+}
+INLINE long origin(Axis axis, long first) { return axis.at ? 0 : first * axis.step; }
+/* Return the size of about equal parts of `count` that are at most `limit`. */
+INLINE long even_part(long count, long limit) { return count <= limit ? count : parts_of(count, parts_of(count, limit)); }
+
+void multiply(const Product *p) {
+    vf panel[PANEL / L];
+    int32_t rows[MOST_ROWS], outs[MOST_ROWS], depths[MOST_DEPTH];
+    const long widest = even_part(parts_of(p->columns, L), WIDEST), tall = even_part(p->rows, MOST_ROWS);
+    const long deep = padded(even_part(p->depth, least(MOST_DEPTH, PANEL / L / widest / L * L)));
+    for (long m = 0; m < p->rows; m += tall) {
+        const long height = least(tall, p->rows - m);
+        Block block = {.rows = offsets(p->a_rows, m, height, rows), .outs = offsets(p->c_rows, m, height, outs)};
+        for (long k = 0; k < p->depth; k += deep) {
+            block.depth = least(deep, p->depth - k);
+            block.depths = offsets(p->a_depth, k, block.depth, depths);
+            block.a = p->a + origin(p->a_rows, m) + origin(p->a_depth, k);
+            block.add = p->add || k;
+            for (long n = 0; n < p->columns; n += widest * L) {
+                const long columns = least(widest * L, p->columns - n), width = parts_of(columns, L);
+                const long count = parts_of(height, HEIGHT(width)), low = height / count, higher = height % count;
+                const int is_scattered = p->b_step > width * L && count > 1 && block.depth * p->b_step > PANEL / 2;
+                block.b = (float *)panel, block.b_step = width * L;
+                if (p->b_turned) turn((float *)panel, width * L, p->b + n * p->b_step + k, p->b_step, columns, block.depth);
+                else if (is_scattered || (p->b_step % L && count > 4)) {
+                    const float *from = p->b + k * p->b_step + n;
+                    for (long i = 0; i < block.depth; i++, from += p->b_step)
+                        UNROLL for (int j = 0; j < WIDEST; j++) if (j < width) panel[i * width + j] = V(from + j * L);
+                } else block.b = p->b + k * p->b_step + n, block.b_step = p->b_step;
+                block.bias = p->bias && !k ? p->bias + n : 0;
+                block.c = p->c + origin(p->c_rows, m) + n;
+                block.last = columns - (width - 1) * L;
+                if (higher) TILES[width - 1][low](&block, 0, higher);
+                TILES[width - 1][low - 1](&block, higher * (low + 1), count - higher);
+            }
+        }
+    }
+}

@@ -1,0 +1,30 @@
+/* The matrix product behind convolutions, dense layers and attention. */
+#ifndef EDGETRAIN_PRODUCTS
+#define EDGETRAIN_PRODUCTS
+
+#include <stdint.h>
+#include "linkage.h"
+
+/* The offset of index i is at[i], or without a table i * step. With tables, a convolution needs no copy of its windows. */
+typedef struct { long step; const int32_t *at; } Axis;
+
+/* c[m][n] = bias[n] + sum over k of a[m][k] b[k][n], or with `add` c[m][n] += that sum. Rows of c may then overlap. */
+typedef struct {
+    long rows, columns, depth;
+    const float *a;
+    Axis a_rows, a_depth;
+    const float *b;
+    long b_step;
+    int b_turned;                               /* b is stored as [n][k] */
+    float *c;
+    Axis c_rows;
+    const float *bias;                          /* or 0 */
+    int add;
+} Product;
+
+/* Compute a product. A row's result does not depend on the other rows, or on their number. */
+void multiply(const Product *product) LINKED(multiply);
+/* Write to[n][k] = from[k][n]. The rows of `to` are filled to whole vectors, and their number is rounded up to a multiple of L. */
+void turn(float *to, long to_step, const float *from, long from_step, long rows, long columns) LINKED(turn);
+
+#endif

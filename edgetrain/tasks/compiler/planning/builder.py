@@ -1,0 +1,122 @@
+"""The steps of a plan so far, and the symbolic tensors that stand for their results."""
+
+from collections.abc import Sequence
+from math import prod
+from typing import Any, Final
+
+import numpy as np
+from keras import KerasTensor, Variable, regularizers
+
+from edgetrain.contracts import PlannedOperator, PlanStep
+from edgetrain.contracts.plans import MOST_VALUES
+from edgetrain.runtime.native.shapes import KINDS, RANK_OF_IMAGE, Dimensions, Image, image_of
+
+#: A `KerasTensor`. Its first axis is None, for the batch, unless it is the same for all examples.
+Tensor = Any
+PENALTIES: Final = (regularizers.L1, regularizers.L2, regularizers.L1L2)
+
+
+class NoPlan(Exception):
+    """The engine in C cannot train the model; the message says why."""
+
+    #: Whether the message names its layer.
+    is_named = False
+
+
+def is_batch(value: Any) -> bool:
+    """Return whether a value depends on the examples."""
+    return isinstance(value, KerasTensor) and value.shape[:1] == (None,)
+
+
+def shape_of(tensor: Tensor) -> Dimensions:
+    """Return the shape of one example of a batch.
+
+    Raises:
+        NoPlan: the tensor is not a batch.
+    """
+    if not is_batch(tensor):
+        raise NoPlan("its input does not depend on the examples")
+    return tuple(tensor.shape[1:])
+
+
+class Builder:
+    """Collects steps. `images` has the shape of each result, beginning with the input's."""
+
+    def __init__(self, shape: Dimensions, variables: Sequence[Any]) -> None:
+        """Begin a plan for examples of this shape, and a program with these variables."""
+        self.steps, self.images = list[PlanStep](), [image_of(shape)]
+        self._places = {id(variable): place for place, variable in enumerate(variables)}
+        #: The tensors by identity, with the numbers of their results. Keeping them keeps their identities apart.
+        self._numbers = dict[int, tuple[Tensor, int]]()
+        self._used = set[int]()
+        self.input = self._tensor(0, (None, *shape))
+
+    def add(
+        self, operator: PlannedOperator, sources: Sequence[Tensor], variables: Sequence[Any] = (), **settings: Any
+    ) -> Tensor:
+        """Add a step, and return its result, which has as many axes as the first source. Variables that are None are left out."""
+        rank = len(shape_of(sources[0]))
+        if rank > RANK_OF_IMAGE:
+            raise NoPlan(f"its input has {rank} axes")
+        number = self._step(operator, [self.number(source) for source in sources], variables, **settings)
+        return self._tensor(number, (None, *self.images[number][RANK_OF_IMAGE - max(rank, 1) :]))
+
+    def number(self, tensor: Tensor) -> int:
+        """Return the number of a result with the tensor's shape."""
+        number, image = self._numbers[id(tensor)][1], image_of(shape_of(tensor))
+        return number if self.images[number] == image else self._step("reshape", [number], shape=tuple(image))
+
+    def reshaped(self, tensor: Tensor, shape: Sequence[int], *, as_batch: bool = True) -> Tensor:
+        """Return a tensor with another shape for each example, in which one extent may be -1. It adds no step."""
+        number = self._numbers[id(tensor)][1]
+        whole = np.broadcast_to(0, self.images[number].size).reshape(shape).shape
+        return self._tensor(number, (None, *whole) if as_batch else whole)
+
+    def repeated(self, value: Any, shape: Dimensions) -> Tensor:
+        """Return a batch that has a weight, a constant, or a result of those for each example."""
+        if isinstance(value, KerasTensor):
+            return self.reshaped(value, shape)
+        image = tuple(image_of(shape))
+        if isinstance(value, Variable) and id(value) in self._places:
+            return self._tensor(self._step("parameter", [], [value], shape=image), (None, *shape))
+        numbers = np.ravel(np.asarray(value, np.float32))
+        if (numbers == numbers[0]).all():
+            numbers = numbers[:1]
+        if len(numbers) > MOST_VALUES or not np.isfinite(numbers).all():
+            raise NoPlan(
+                f"it has a constant with {prod(shape):,} numbers: expected at most {MOST_VALUES:,} finite ones"
+            )
+        return self._tensor(self._step("constant", [], shape=image, values=tuple(numbers.tolist())), (None, *shape))
+
+    def _tensor(self, number: int, shape: tuple[int | None, ...]) -> Tensor:
+        tensor = KerasTensor(shape)
+        self._numbers[id(tensor)] = tensor, number
+        return tensor
+
+    def _step(
+        self, operator: PlannedOperator, sources: Sequence[int], variables: Sequence[Any] = (), **settings: Any
+    ) -> int:
+        own = [variable for variable in variables if variable is not None]
+        if any(id(variable) not in self._places for variable in own):
+            raise NoPlan("it is frozen, and comes after a layer that learns or is random")
+        if self._used & {*map(id, own)}:
+            raise NoPlan("its weights are used twice")
+        self._used |= {*map(id, own)}
+        penalties = tuple(_penalty(variable.regularizer) for variable in own)
+        step = PlanStep(
+            operator=operator,
+            sources=tuple(sources),
+            weights=tuple(self._places[id(variable)] for variable in own),
+            penalties=penalties if any(map(any, penalties)) else (),
+            **settings,
+        )
+        images, shapes = [self.images[source] for source in sources], [tuple(variable.shape) for variable in own]
+        self.images.append(Image(*KINDS[operator].shapes(step, images, shapes).result))
+        self.steps.append(step)
+        return len(self.steps)
+
+
+def _penalty(regularizer: Any) -> tuple[float, float]:
+    if regularizer is not None and type(regularizer) not in PENALTIES:
+        raise NoPlan(f"its regularizer is {type(regularizer).__name__}: expected L1, L2 or L1L2")
+    return float(getattr(regularizer, "l1", 0)), float(getattr(regularizer, "l2", 0))

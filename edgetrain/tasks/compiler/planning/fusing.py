@@ -1,0 +1,52 @@
+"""Join a step with the one before it if the engine computes both in one pass, and nothing else reads the first."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from edgetrain.contracts import PlanStep
+from edgetrain.runtime.native.shapes import KINDS, Image
+
+
+def fused(steps: Sequence[PlanStep], images: Sequence[Image]) -> tuple[PlanStep, ...]:
+    """Return the plan with joined steps, and without those on which the last does not depend. `images` has each result's shape."""
+    kept = dict(enumerate(steps, 1))
+    readers = Counter[int]()
+    for number in reversed(list(kept)):
+        if readers[number] or number == len(steps):
+            readers.update(kept[number].sources)
+        else:
+            del kept[number]
+    for number in list(kept):
+        step = kept[number]
+        is_even = len({images[source] for source in step.sources}) == 1
+        for source in sorted(step.sources, reverse=True):
+            if source and readers[source] == 1 and is_even and (both := _joined(kept[source], step, source)):
+                kept[number] = both
+                del kept[source]
+                break
+    numbers = {old: new for new, old in enumerate([0, *kept])}
+    return tuple(
+        step.model_copy(update={"sources": tuple(numbers[old] for old in step.sources)}) for step in kept.values()
+    )
+
+
+def _joined(first: PlanStep, second: PlanStep, number: int) -> PlanStep | None:
+    """Return one step that does both, or None. `number` is that of the first."""
+    is_linear = "relu" in KINDS[first.operator].settings and not (first.relu or first.activation)
+    is_pooled = first.size != (1, 1)
+    if second.operator == "relu" and is_linear:
+        return first.model_copy(update={"relu": True, "leak": second.leak, "cap": second.cap})
+    if second.operator == "activation" and is_linear and not is_pooled:
+        return first.model_copy(update={"activation": second.activation})
+    if second.operator == "max_pooling" and second.padding == "valid" and second.pool_strides is None:
+        can_pool = first.operator in ("convolution", "depthwise") and not (is_pooled or first.activation)
+        return first.model_copy(update={"size": second.size}) if can_pool else None
+    others = [source for source in second.sources if source != number]
+    if (
+        second.operator == "add"
+        and first.operator.endswith("normalization")
+        and is_linear
+        and len(others) == len(first.sources) == 1
+    ):
+        return first.model_copy(update={"sources": (*first.sources, *others)})
+    return None

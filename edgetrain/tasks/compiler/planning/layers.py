@@ -1,0 +1,185 @@
+"""Steps for Keras's own layers. Each function takes the plan, the layer, and the arguments of its `call` without `training`."""
+
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from math import prod
+from typing import Any, Final
+
+import numpy as np
+from keras import config, layers
+
+from edgetrain.contracts import PlannedOperator
+from edgetrain.runtime.native.shapes import image_of
+from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
+from edgetrain.tasks.compiler.planning.operations import activated, bordered, combined, concatenated, reduced
+
+
+def _expect(layer: Any, **usual: Any) -> None:
+    """Refuse settings that the engine does not have."""
+    for name, value in usual.items():
+        if (own := getattr(layer, name, value)) != value:
+            raise NoPlan(f"it has {name.lstrip('_')}={own!r}")
+
+
+def _two(extents: Sequence[int]) -> tuple[int, ...]:
+    """Return the extents of a series as those of an image."""
+    return (1, *extents)[-2:]
+
+
+def _windows(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
+    _expect(layer, groups=1, depth_multiplier=1)
+    padding = layer.padding
+    if padding == "causal":
+        x, padding = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)]), "valid"
+    return plan.add(
+        operator, [x], [kernel, bias], padding=padding, strides=_two(layer.strides), dilation=_two(layer.dilation_rate)
+    )
+
+
+def _convolution(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    return activated(plan, _windows(plan, layer, inputs, operator, layer.kernel, layer.bias), layer.activation)
+
+
+def _separable(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    each = _windows(plan, layer, inputs, "depthwise", layer.depthwise_kernel, None)
+    return activated(plan, plan.add("pointwise", [each], [layer.pointwise_kernel, layer.bias]), layer.activation)
+
+
+def _dense(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    operator: PlannedOperator = "dense" if len(shape_of(inputs)) == 1 else "pointwise"
+    return activated(plan, plan.add(operator, [inputs], [layer.kernel, layer.bias]), layer.activation)
+
+
+def _pooling(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    size, strides = _two(layer.pool_size), _two(layer.strides)
+    return plan.add(
+        operator, [inputs], size=size, pool_strides=None if strides == size else strides, padding=layer.padding
+    )
+
+
+def _global(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    return reduced(plan, operator, inputs, range(1, len(shape_of(inputs))), keepdims=layer.keepdims)
+
+
+def _dropout(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    if not layer.rate:
+        return inputs
+    if layer.noise_shape is None:
+        return plan.add("dropout", [inputs], rate=layer.rate)
+    batch, *extents = layer.noise_shape
+    if batch is not None:
+        raise NoPlan("its noise_shape has a number for the batch's axis: expected None")
+    shape = tuple(own or whole for own, whole in zip(extents, shape_of(inputs), strict=True))
+    return combined(plan, "multiply", [inputs, plan.add("dropout", [plan.repeated(1, shape)], rate=layer.rate)])
+
+
+def _normalization(
+    plan: Builder, layer: Any, inputs: Tensor, operator: PlannedOperator, *statistics: Any, **settings: Any
+) -> Tensor:
+    _expect(layer, renorm=False, rms_scaling=False)
+    if np.ravel(layer.axis).tolist() not in ([-1], [len(shape_of(inputs))]):
+        raise NoPlan(f"it has axis={layer.axis}: expected the last")
+    variables = [getattr(layer, "gamma", None), getattr(layer, "beta", None), *statistics]
+    return plan.add(operator, [inputs], variables, epsilon=layer.epsilon, unscaled=variables[0] is None, **settings)
+
+
+def _batch_normalization(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    return _normalization(
+        plan, layer, inputs, "batch_normalization", layer.moving_mean, layer.moving_variance, momentum=layer.momentum
+    )
+
+
+def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Tensor = None, **settings: Any) -> Tensor:
+    _expect(layer, _use_gate=False, _sliding_window=None, _attention_axes=(1,))
+    causal = bool(settings.pop("use_causal_mask", False))
+    if settings.pop("return_attention_scores", False) or settings:
+        raise NoPlan(f"it is called with {min(settings, default='return_attention_scores')}")
+
+    def projected(dense: Any, x: Tensor) -> Tensor:
+        return plan.add("pointwise", [x], [dense.kernel, dense.bias])
+
+    pairs = (layer.query_dense, query), (layer.key_dense, value if key is None else key), (layer.value_dense, value)
+    heads = plan.add(
+        "attention", [projected(*pair) for pair in pairs], groups=layer.num_heads, causal=causal, rate=layer.dropout
+    )
+    return plan.reshaped(projected(layer.output_dense, heads), layer.compute_output_shape(query.shape, value.shape)[1:])
+
+
+def _embedding(plan: Builder, layer: Any, inputs: Any) -> Tensor:
+    _expect(layer, mask_zero=False)
+    shape = shape_of(inputs) if is_batch(inputs) else tuple(np.shape(inputs))
+    ids = inputs if is_batch(inputs) else plan.repeated(inputs, shape)
+    rows = plan.add("embedding", [plan.reshaped(ids, (1, prod(shape)))], [layer.embeddings])
+    return plan.reshaped(rows, (*shape, layer.output_dim), as_batch=is_batch(inputs))
+
+
+def _rescaled(plan: Builder, x: Tensor, scale: Any, offset: Any) -> Tensor:
+    if np.size(scale) == np.size(offset) == 1:
+        return plan.add(
+            "rescaling", [x], scale=np.asarray(scale, float).item(), offset=np.asarray(offset, float).item()
+        )
+    return combined(plan, "add", [combined(plan, "multiply", [x, scale]), offset])
+
+
+def _standardised(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    _expect(layer, invert=False)
+    deviation = np.maximum(np.sqrt(np.asarray(layer.variance)), config.epsilon())
+    return combined(plan, "multiply", [combined(plan, "add", [inputs, -np.asarray(layer.mean)]), 1 / deviation])
+
+
+def _upsampling(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    _expect(layer, interpolation="nearest")
+    return plan.add("upsampling", [inputs], size=_two(np.ravel(layer.size).tolist()))
+
+
+def _borders(sign: int, setting: str, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    return bordered(plan, inputs, (sign * np.reshape(getattr(layer, setting), (-1, 2))).tolist())
+
+
+def _merged(operator: PlannedOperator, plan: Builder, _: Any, inputs: Sequence[Tensor]) -> Tensor:
+    """Add or multiply as Keras's merging layers do: a batch with fewer axes gets new ones after its first."""
+    rank = max(len(shape_of(x)) for x in inputs)
+    return combined(plan, operator, [plan.reshaped(x, image_of(shape_of(x))[-rank:]) for x in inputs])
+
+
+def _each(names: str, function: Callable[..., Tensor]) -> dict[type, Callable[..., Tensor]]:
+    return {getattr(layers, f"{name}{rank}D"): function for name in names.split() for rank in (1, 2)}
+
+
+LAYERS: Final[Mapping[type, Callable[..., Tensor]]] = {
+    **_each("Conv", partial(_convolution, "convolution")),
+    **_each("DepthwiseConv", partial(_convolution, "depthwise")),
+    **_each("SeparableConv", _separable),
+    **_each("MaxPooling", partial(_pooling, "max_pooling")),
+    **_each("AveragePooling", partial(_pooling, "average_pooling")),
+    **_each("GlobalMaxPooling", partial(_global, "max_pooling")),
+    **_each("GlobalAveragePooling", partial(_global, "average_pooling")),
+    **_each("SpatialDropout", _dropout),
+    **_each("UpSampling", _upsampling),
+    **_each("ZeroPadding", partial(_borders, 1, "padding")),
+    **_each("Cropping", partial(_borders, -1, "cropping")),
+    layers.Dense: _dense,
+    layers.Dropout: _dropout,
+    layers.BatchNormalization: _batch_normalization,
+    layers.GroupNormalization: lambda plan, layer, inputs: _normalization(
+        plan, layer, inputs, "group_normalization", groups=layer.groups
+    ),
+    layers.LayerNormalization: partial(_normalization, operator="layer_normalization"),
+    layers.MultiHeadAttention: _attention,
+    layers.Embedding: _embedding,
+    layers.Activation: lambda plan, layer, inputs: activated(plan, inputs, layer.activation),
+    layers.Rescaling: lambda plan, layer, inputs: _rescaled(plan, inputs, layer.scale, layer.offset),
+    layers.Normalization: _standardised,
+    layers.Identity: lambda _, __, inputs: inputs,
+    layers.Flatten: lambda plan, _, inputs: plan.reshaped(inputs, (-1,)),
+    layers.Reshape: lambda plan, layer, inputs: plan.reshaped(inputs, layer.target_shape),
+    layers.Add: partial(_merged, "add"),
+    layers.Multiply: partial(_merged, "multiply"),
+    layers.Subtract: lambda plan, layer, inputs: _merged("add", plan, layer, [inputs[0], -inputs[1]]),
+    layers.Average: lambda plan, layer, inputs: _merged("add", plan, layer, inputs) / len(inputs),
+    layers.Concatenate: lambda plan, layer, inputs: concatenated(plan, inputs, layer.axis),
+}
+#: Layers whose `call` only uses operations that have steps.
+CALLED: Final = (layers.Lambda, layers.ReLU, layers.LeakyReLU, layers.ELU)
+#: Layers that compute something else in training, which the engine does in all of its training passes and only there.
+TRAINED: Final = (layers.Dropout, layers.BatchNormalization, layers.MultiHeadAttention)

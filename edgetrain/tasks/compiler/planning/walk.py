@@ -1,0 +1,117 @@
+"""Call a Keras model with symbolic tensors, and plan each layer and operation in the order in which Keras runs them.
+
+A layer that a user wrote is planned by running its `call`. If that reads a tensor's values, or uses TensorFlow's own functions, it fails,
+and the model has no plan.
+"""
+
+import inspect
+from collections.abc import Callable, Sequence
+from typing import Any
+from unittest.mock import patch
+
+from keras import Layer, Operation, Sequential, StatelessScope
+from keras.src.models.functional import Functional, unpack_singleton
+
+from edgetrain.contracts import PlanStep, TaskSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.runtime.native.layout import LOSSES, laid_out
+from edgetrain.tasks.calls import reason_of
+from edgetrain.tasks.compiler.lowering import title_of
+from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor
+from edgetrain.tasks.compiler.planning.fusing import fused
+from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS, TRAINED
+from edgetrain.tasks.compiler.planning.operations import OPERATIONS
+
+
+def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanStep, ...]:
+    """Return the plan of a model whose program has `spec`, and these variables as its weights.
+
+    Raises:
+        NoPlan: the engine in C cannot train the model.
+    """
+    if spec.loss not in LOSSES:
+        raise NoPlan(f"the loss {spec.loss}")
+    steps, in_inference = (_Walk(spec, variables, training=training).through(model) for training in (True, False))
+    if steps != in_inference:
+        raise NoPlan("it uses other layers in training than in inference")
+    if unused := set(range(len(variables))) - {weight for step in steps for weight in step.weights}:
+        raise NoPlan(f"weight {spec.weights[min(unused)].name} is not used by a layer, a sum or a product")
+    try:
+        laid_out(spec.model_copy(update={"plan": steps}))
+    except ProgramInvalid as error:
+        raise NoPlan(str(error)) from error
+    return steps
+
+
+class _Walk:
+    """One call of a model."""
+
+    def __init__(self, spec: TaskSpec, variables: Sequence[Any], *, training: bool) -> None:
+        self._plan, self._mode = Builder(spec.seen.shape, variables), training
+        #: The values of `training` of the layers whose calls are in progress.
+        self._trainings = [training]
+
+    def through(self, model: Any) -> tuple[PlanStep, ...]:
+        """Return the model's steps. No variable changes, and Keras records no call."""
+        with (
+            StatelessScope(),
+            patch.object(Layer, "__call__", lambda *args, **kwargs: self._layer(*args, **kwargs)),
+            patch.object(Operation, "symbolic_call", lambda *args, **kwargs: self._operation(*args, **kwargs)),
+        ):
+            answer = model(self._plan.input)
+        last = self._plan.number(answer)
+        return fused(self._plan.steps[:last], self._plan.images)
+
+    def _operation(self, operation: Any, /, *args: Any, **kwargs: Any) -> Tensor:
+        kind = type(operation)
+        if kind.__name__ not in OPERATIONS or not kind.__module__.startswith("keras."):
+            raise NoPlan(f"it uses the operation {kind.__name__}")
+        return OPERATIONS[kind.__name__](self._plan, operation, *args, **kwargs)
+
+    def _layer(self, layer: Any, /, *args: Any, training: bool | None = None, **kwargs: Any) -> Any:
+        self._trainings.append(self._trainings[-1] if training is None else training)
+        try:
+            return self._called(layer, args, kwargs)
+        except Exception as error:  # a user's `call` may raise anything for symbolic tensors
+            if isinstance(error, NoPlan) and error.is_named:
+                raise
+            why = (
+                str(error)
+                if isinstance(error, NoPlan)
+                else f"it cannot be planned ({reason_of(error).splitlines()[0]})"
+            )
+            named = NoPlan(f"{title_of(layer).removesuffix(',')}: {why}")
+            named.is_named = True
+            raise named from error
+        finally:
+            self._trainings.pop()
+
+    def _called(self, layer: Any, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
+        kind = type(layer)
+        if layer.activity_regularizer is not None:
+            raise NoPlan("it has an activity_regularizer")
+        if getattr(layer, "data_format", "channels_last") != "channels_last":
+            raise NoPlan("it has data_format='channels_first'")
+        if kind.call is Sequential.call and layer._functional:
+            return self._called(layer._functional, args, kwargs)
+        if kind.call is Functional.call:
+            return unpack_singleton(layer._run_through_graph((*args, *kwargs.values())[0], operation_fn=self._in_graph))
+        call = inspect.signature(layer.call).bind(*args, **kwargs)
+        training = call.arguments.get("training")
+        training = self._trainings[-1] = self._trainings[-1] if training is None else training
+        if kind in LAYERS:
+            if isinstance(layer, TRAINED) and bool(training) != self._mode:
+                raise NoPlan(f"it is always called with training={training}")
+            given = {name: value for name, value in call.arguments.items() if value is not None and name != "training"}
+            return LAYERS[kind](self._plan, layer, **given)
+        if kind.call.__module__.startswith("keras.") and kind not in CALLED and kind.call is not Sequential.call:
+            raise NoPlan("the engine does not have this layer")
+        if "training" in call.signature.parameters:
+            call.arguments["training"] = training
+        return layer.call(*call.args, **call.kwargs)
+
+    def _in_graph(self, operation: Any) -> Callable[..., Any]:
+        """Return an operation as a model's graph calls it: with the model's `training`, whatever it was built with."""
+        if not isinstance(operation, Layer):
+            return operation  # type: ignore[no-any-return]
+        return lambda *args, **kwargs: operation(*args, **{**kwargs, "training": None})
