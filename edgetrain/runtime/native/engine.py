@@ -49,7 +49,7 @@ class NativeEngine:
         self._at = ctypes.c_void_p(-(-self._memory.ctypes.data // ALIGNMENT) * ALIGNMENT)
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
         library.network_make(self._at, ctypes.byref(about), addresses)
-        labels, factors, noise, x, *results = addresses
+        labels, factors, noise, x, *results = (address or 0 for address in addresses)
         self._x, self._y = self._view(x, self._batch, *spec.seen.shape), self._view(labels, self._batch, spec.y[0].size)
         self._factors, self._noise = self._view(factors, self._batch, about.factor_size), self._view(noise, spec.noise)
         self._answer = self._view(results[-1], self._batch, *(answer or (last.size,)))

@@ -45,6 +45,9 @@ class Window(NamedTuple):
     apart_right: int = 1
 
 
+ONE_PIXEL: Final = Window()
+
+
 @dataclass(frozen=True)
 class Shapes:
     """What C needs beyond a step's own fields."""
@@ -52,7 +55,7 @@ class Shapes:
     result: Image
     #: The result before the pooling that directly follows a convolution.
     computed: Image | None = None
-    window: Window = Window()
+    window: Window = ONE_PIXEL
     #: How many numbers of one example the largest array of the step has, if that is not its result.
     largest: int = 0
     #: How many random numbers one example needs.

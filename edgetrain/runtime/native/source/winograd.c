@@ -50,7 +50,7 @@ typedef struct {
 
 /* Rows and elements are not a power of two apart, which would map them all to the same cache lines. */
 static Transformed transformed_in(Room *room, long elements, long rows, long columns) {
-    const long row = padded(columns) + (columns % 256 ? 0 : SPARE), apart = (rows * row / SPARE + 1 | 1) * SPARE;
+    const long row = padded(columns) + (columns % 256 ? 0 : SPARE), apart = ((rows * row / SPARE + 1) | 1) * SPARE;
     return (Transformed){floats(room, elements * apart), row, apart};
 }
 

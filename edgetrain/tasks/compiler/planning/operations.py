@@ -45,7 +45,8 @@ def _pair(plan: Builder, operator: PlannedOperator, first: Any, second: Any) -> 
     first, second = sorted((first, second), key=lambda x: prod(shape_of(x)) if is_batch(x) else 0, reverse=True)
     shape = shape_of(first)
     if not isinstance(second, KerasTensor | Variable) and np.ndim(second) == 0:
-        return plan.add("rescaling", [first], **{"offset" if operator == "add" else "scale": float(second)})
+        scale, offset = (1.0, float(second)) if operator == "add" else (float(second), 0.0)
+        return plan.add("rescaling", [first], scale=scale, offset=offset)
     given = tuple(second.shape if hasattr(second, "shape") else np.shape(second))
     batch, *own = (1,) * (1 + len(shape) - len(given)) + given
     if batch != (None if is_batch(second) else 1) or len(own) != len(shape):
