@@ -196,9 +196,9 @@ def tc_resnet() -> list[Layer]:
 
 def xception() -> list[Layer]:
     stack = []
-    for inputs in (1, 8):
-        stack += [normalised(nn.Conv2d(inputs, 8, 3, bias=False)), relu()]
-    for inputs, filters in ((8, 16), (16, 32), (32, 64), (64, 128)):
+    for inputs in (1, 16):
+        stack += [normalised(nn.Conv2d(inputs, 16, 3, bias=False)), relu()]
+    for inputs, filters in ((16, 24), (24, 32), (32, 64), (64, 128)):
         first, second = ((conv(n, n, groups=n), normalised(conv(n, filters, 1))) for n in (inputs, filters))
         stack += [Sum(*first, relu(), *second, nn.MaxPool2d(3, 2, 1), skip=normalised(conv(inputs, filters, 1, 2)))]
     return [*stack, conv(128, 7, bias=True), pooled()]

@@ -12,9 +12,9 @@ def model() -> Any:
         return layers.BatchNormalization()(layers.SeparableConv2D(filters, 3, padding="same", use_bias=False)(x))
 
     x = image = Input((48, 48, 1))
-    for _ in range(2):
-        x = layers.Activation("relu")(layers.BatchNormalization()(layers.Conv2D(8, 3, use_bias=False)(x)))
-    for filters in (16, 32, 64, 128):
+    for _ in range(2):  # with 8 filters, TensorFlow's oneDNN crashes in the first shortcut's gradient
+        x = layers.Activation("relu")(layers.BatchNormalization()(layers.Conv2D(16, 3, use_bias=False)(x)))
+    for filters in (24, 32, 64, 128):
         skipped = layers.BatchNormalization()(layers.Conv2D(filters, 1, 2, "same", use_bias=False)(x))
         inner = separable(layers.Activation("relu")(separable(x, filters)), filters)
         x = layers.add([layers.MaxPooling2D(3, 2, "same")(inner), skipped])

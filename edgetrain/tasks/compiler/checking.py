@@ -30,10 +30,11 @@ FLOOR: Final = 1e-5
 #: A step is measured as a difference of weights, which loses this fraction of their norm.
 LOST: Final = 2.0**-22
 #: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
-#: digits (by NUDGE, doubled in each of TRIALS). In a deep network with ReLUs and BatchNormalization, that is some percent.
+#: digits (by NUDGE, doubled in each of TRIALS up to the rounding of Winograd's filtering). In a deep network with ReLUs and
+#: BatchNormalization, that is some percent.
 TIMES: Final = 3.0
 NUDGE: Final = 2.0**-21
-TRIALS: Final = 4
+TRIALS: Final = 6
 #: Keras's cross-entropies clip less likely labels, and have no gradient for them.
 UNLIKELY: Final = 1e-4
 SEED: Final = 11

@@ -31,13 +31,14 @@ INLINE void tiles(const int MR, const int NR, const Block *block, long m, long c
             UNROLL for (int i = 0; i < MR; i++) sums[i][n] = first;
         }
         const long b_step = block->b_step;
-        _Pragma("clang loop unroll_count(2)")
-        for (const int32_t *k = block->depths, *end = k + block->depth; k < end; k++, b += b_step) {
+        const int32_t *k = block->depths, *const end = k + block->depth;
+        _Pragma("clang loop unroll(disable)") do { /* unrolled, or with a test before it, the loop runs out of registers */
             const long at = *k;
             vf row[4];
             UNROLL for (int n = 0; n < NR; n++) row[n] = V(b + n * L);
             UNROLL for (int i = 0; i < MR; i++) UNROLL for (int n = 0; n < NR; n++) sums[i][n] += rows[i][at] * row[n];
-        }
+            b += b_step;
+        } while (++k < end);
         float *c = block->c;
         const int32_t *outs = block->outs + m;
         const long last = block->last;
