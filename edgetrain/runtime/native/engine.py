@@ -12,6 +12,7 @@ import numpy.typing as npt
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.native import structures
+from edgetrain.runtime.native.draws import fill_uniform
 from edgetrain.runtime.native.layout import laid_out
 from edgetrain.runtime.native.library import Library
 from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, STORE, UPDATE
@@ -153,7 +154,7 @@ class NativeEngine:
         if self._factors.size:
             self._factors[:count] = y[SAMPLE_WEIGHT].reshape(count, -1)
         if self._noise.size:
-            draws.random(dtype=np.float32, out=self._noise)
+            fill_uniform(self._library, draws, self._noise)
         return count
 
     def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:

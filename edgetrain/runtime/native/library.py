@@ -57,6 +57,7 @@ class Library:
         self.network_had_unknown_id = function("network_had_unknown_id", small, pointer)
         self.private_add = function("private_add", None, pointer, small, number, number, pointer)
         self.private_update = function("private_update", None, pointer, pointer, number)
+        self.draws_fill = function("draws_fill", None, pointer, pointer, whole)
         self.noise_fill = function("noise_fill", None, pointer, ctypes.c_char_p, pointer, whole)
         self.sums_add = function("sums_add", small, pointer, pointer, whole, number, single, number)
 

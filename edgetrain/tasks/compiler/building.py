@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain import keys
 from edgetrain.contracts import X_RANGE, Contract, TaskSpec, TensorSpec
 from edgetrain.detection.centres import detector_of
-from edgetrain.errors import ExtraMissing, ProgramInvalid, UsageError
+from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.support.installation import extra_command
 from edgetrain.support.user_cache import cache_folder
@@ -31,6 +31,7 @@ Progress = Callable[[str], None]
 
 #: Every build of a task starts from the same weights.
 INITIAL_SEED: Final = 7
+IN_LITERT: Final = "this model trains in LiteRT, which is slower than the engine in C"
 
 
 def build_program(task: Task, model: str | None = None, *, progress: Progress | None = None) -> BuiltProgram:
@@ -66,7 +67,8 @@ def _program(task: Task, name: str, report: Progress, cache: Path | None) -> Bui
             key = entry_key(task, name, None if is_built_in(task) else fingerprint(model.model, model.spec))
             built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
             if built is not None:
-                check_program(built.files[keys.PROGRAM_FILE], model.spec, model.reference)
+                spec = model.spec.model_copy(update={"plan": built.spec.plan})
+                check_program(built.files[keys.PROGRAM_FILE], spec, model.reference)
         for remark in model.remarks:
             report(remark)
         if built is None:
@@ -80,7 +82,6 @@ def _of_trainer(task: TrainerTask) -> BuiltProgram:
 
 def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
     from edgetrain.tasks.compiler import exporting, variables
-    from edgetrain.tasks.compiler.checking import check_program
 
     spec, halves, learner = model.spec, model.halves, model.learner
     report(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)")
@@ -89,13 +90,11 @@ def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
     if not spec.weights:
         report("all layers of this model are frozen: training will not change it")
     elif slow is not None:
-        report(f"this model trains in LiteRT, which is slower than the engine in C: {slow}")
+        report(f"{IN_LITERT}: {slow}")
     with quiet():
         program = exporting.export_program(learner, spec, front=halves and halves.front)
     report("checking the program against Keras")
-    with quiet():
-        check_program(program, spec, model.reference)
-    spec, frozen = _frozen(model.model, spec, report)
+    spec, frozen = _frozen(model.model, _checked(program, model, report), report)
     files = {
         keys.PROGRAM_FILE: program,
         keys.WEIGHTS_FILE: weights.encode(variables.program_weights(model.model)),
@@ -104,6 +103,24 @@ def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
         **licence_files(model.model),
     }
     return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files)
+
+
+def _checked(program: bytes, model: "Prepared", report: Progress) -> TaskSpec:
+    """Compare a program with Keras, and return its `task.json`: without the plan, if only the engine in C differs."""
+    from edgetrain.tasks.compiler.checking import check_program
+
+    try:
+        with quiet():
+            check_program(program, model.spec, model.reference)
+    except (ProgramInvalid, TaskInvalid) as error:
+        if not model.spec.plan:
+            raise
+        spec = model.spec.model_copy(update={"plan": ()})
+        with quiet():
+            check_program(program, spec, model.reference)
+        report(f"{IN_LITERT}: its plan does not give Keras's results ({error})")
+        return spec
+    return model.spec
 
 
 def licence_files(model: Any) -> dict[str, bytes]:

@@ -15,6 +15,9 @@ from edgetrain import keys
 from edgetrain.contracts import DetectorSpec, TaskSpec, TensorSpec
 from edgetrain.errors import ExtraMissing, ProgramInvalid, UsageError
 from edgetrain.federated import weights
+from edgetrain.runtime.litert_engine import LiteRTEngine
+from edgetrain.runtime.native.engine import NativeEngine
+from edgetrain.runtime.native.library import load_library
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.support.installation import extra_command
 from edgetrain.tasks.compiler import building, built_programs, exporting, templates
@@ -109,10 +112,10 @@ class Recurrent(OwnTask):
 def test_any_model_is_built_and_the_build_names_the_slow_layer():
     messages = []
     built = build_program(Recurrent(), progress=messages.append)
-    assert messages[2].startswith(
-        "this model uses TensorFlow's gradients, which makes training slower: layer 1, 'gru' (GRU), "
+    assert messages[2] == (
+        "this model trains in LiteRT, which is slower than the engine in C: "
+        "layer 1, 'gru' (GRU): the engine does not have this layer"
     )
-    assert messages[2].endswith(". Layers without an optimised implementation: gru (GRU).")
     assert messages[3:] == ["checking the program against Keras"]
     assert set(built.files) == {keys.PROGRAM_FILE, keys.WEIGHTS_FILE, keys.SPEC_FILE, keys.TEMPLATE_FILE}
     assert [weight.name for weight in built.spec.weights] == [
@@ -158,21 +161,35 @@ def test_without_tensorflow_the_message_says_what_to_install(monkeypatch):
         build_program(DIGITS)
 
 
+def lose_a_weight(monkeypatch, engine):
+    step = engine.step
+
+    def without_one(self, *arguments):
+        kept = self.weight(4).copy()
+        loss = step(self, *arguments)
+        self.weight(4)[...] = kept
+        return loss
+
+    monkeypatch.setattr(engine, "step", without_one)
+
+
+@pytest.mark.skipif(load_library() is None, reason="there is no engine in C for this machine")
+def test_a_plan_that_differs_from_keras_is_dropped_and_the_build_says_so(digits_program, monkeypatch):
+    lose_a_weight(monkeypatch, NativeEngine)
+    messages = []
+    built = build_program(DIGITS, progress=messages.append)
+    assert not built.spec.plan
+    assert built.files[keys.PROGRAM_FILE] == digits_program.files[keys.PROGRAM_FILE]
+    assert "its plan does not give Keras's results (gradients of the program: dense1/kernel differs" in messages[-1]
+
+
 @pytest.mark.parametrize("lost", ["weight", "logits"])
 def test_a_conversion_that_loses_something_is_seen(digits_program, monkeypatch, lost):
     model = exporting.seeded(DIGITS.models()["cnn"], 1)
     if lost == "logits":
         monkeypatch.setattr(TrainingProgram, "infer", lambda self, given, x: np.full((len(x), 10), np.nan, np.float32))
     else:
-        step = TrainingProgram._step
-
-        def without_one(self, *arguments):
-            kept = self._engine.weight(4).copy()
-            loss = step(self, *arguments)
-            self._engine.weight(4)[...] = kept
-            return loss
-
-        monkeypatch.setattr(TrainingProgram, "_step", without_one)
+        lose_a_weight(monkeypatch, LiteRTEngine)
     with pytest.raises(ProgramInvalid, match=r"dense1/kernel|the output"):
         check_program(
             digits_program.files[keys.PROGRAM_FILE], digits_program.spec, Reference(model, digits_program.spec)
