@@ -13,6 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import OPTIMIZERS, ClientSettings
+from edgetrain.runtime.aligned import aligned_zeros
 
 Float32 = npt.NDArray[np.float32]
 
@@ -30,9 +31,9 @@ class Optimizer(ABC):
     def __init__(self, shapes: Iterable[tuple[int, ...]], settings: Mapping[str, float]) -> None:
         self.settings, shapes = settings, list(shapes)
         if settings.get("momentum") or "beta_1" in settings:
-            self.first = [np.zeros(shape, np.float32) for shape in shapes]
+            self.first = [aligned_zeros(shape, np.float32) for shape in shapes]
         if "beta_2" in settings:
-            self.second = [np.zeros(shape, np.float32) for shape in shapes]
+            self.second = [aligned_zeros(shape, np.float32) for shape in shapes]
 
     def next_rate(self, learning_rate: float) -> float:
         """Count a step, and return its learning rate with the optimiser's corrections."""

@@ -17,6 +17,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import ExamplePrivacy, TensorSpec
+from edgetrain.runtime.aligned import aligned_zeros
 from edgetrain.runtime.native.noise import SecretNoise
 
 Float32 = npt.NDArray[np.float32]
@@ -56,7 +57,7 @@ class NoisyGradients:
         *self._ends, self._size = accumulate(tensor.size for tensor in weights)
         self._rows = np.empty((min(MOST_EXAMPLES_AT_ONCE, -(-CLIPPED_AT_ONCE // self._size)), self._size))
         self._views = [self._tensors(row) for row in self._rows]
-        self._noise, self._total = SecretNoise(privacy.noise_multiplier * UNITS), np.empty(self._size, np.int64)
+        self._noise, self._total = SecretNoise(privacy.noise_multiplier * UNITS), aligned_zeros((self._size,), np.int64)
 
     def of(self, batch_size: int, compute: ExampleGradient, scale: float) -> list[Float32]:
         """Return `scale` times the gradient of a step, for each tensor. It is summed in NumPy."""

@@ -11,6 +11,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.runtime.aligned import aligned_zeros
 from edgetrain.runtime.native import structures
 from edgetrain.runtime.native.draws import fill_uniform
 from edgetrain.runtime.native.layout import laid_out
@@ -21,8 +22,6 @@ from edgetrain.runtime.steps import UNKNOWN_ID, Batch, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
-#: The alignment that the C code expects of its memory.
-ALIGNMENT: Final = 64
 
 
 class NativeEngine:
@@ -46,8 +45,8 @@ class NativeEngine:
         size = library.network_bytes(ctypes.byref(about))
         if size <= 0:
             raise MemoryError(f"no memory for a network of {len(steps)} steps")
-        self._memory = np.zeros(size + ALIGNMENT, np.uint8)
-        self._at = ctypes.c_void_p(-(-self._memory.ctypes.data // ALIGNMENT) * ALIGNMENT)
+        self._memory = aligned_zeros((size,), np.uint8)
+        self._at = ctypes.c_void_p(self._memory.ctypes.data)
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
         library.network_make(self._at, ctypes.byref(about), addresses)
         labels, factors, noise, x, *results = (address or 0 for address in addresses)

@@ -15,7 +15,7 @@
 #include "vectors.h"
 
 enum { AT_ONCE = 64 };  /* examples whose numbers, below 2^24 each, are added in 32 bits */
-enum { CONVERTED = 1024 };
+enum { TALLEST = 4, WIDEST = 2, CONVERTED = 1024 }; /* rows and vectors of a tile of the sum; numbers of a block of the gradient */
 /* Keeps a clipped factor finite when the other one is zero. */
 static const double LEAST_SQUARE = 1e-30, MOST_SCALE = 1e30;
 
@@ -23,7 +23,7 @@ typedef int64_t totals __attribute__((vector_size(8 * L), aligned(8)));
 
 INLINE void add_whole(int64_t *total, vi value, long count) {
     if (count >= L) *(totals *)total += __builtin_convertvector(value, totals);
-    else for (long i = 0; i < count; i++) total[i] += value[i];
+    else UNROLL for (int i = 0; i < L - 1; i++) if (i < count) total[i] += value[i];
 }
 
 static double squares(const float *x, long count) {
@@ -72,23 +72,21 @@ static void clip(const Network *net, long b, double clip_norm, double units, int
     }
 }
 
-/* Add the products of one input and each row of d to a row of the sum. Each product is rounded towards zero; an input of 0 adds nothing. */
-static void add_row(const float *x, long x_step, const float *d, long count, long N, int64_t *total) {
-    enum { WIDTH = 4 };
-    float inputs[AT_ONCE];
-    const float *rows[AT_ONCE];
-    long used = 0, n = 0;
-    for (long b = 0; b < count; b++) inputs[used] = x[b * x_step], rows[used] = d + b * N, used += x[b * x_step] != 0;
-    for (; used && n + WIDTH * L <= N; n += WIDTH * L) {
-        vi sums[WIDTH] = {{0}};
-        for (long b = 0; b < used; b++) UNROLL for (int j = 0; j < WIDTH; j++) sums[j] += __builtin_convertvector(inputs[b] * V(rows[b] + n + j * L), vi);
-        UNROLL for (int j = 0; j < WIDTH; j++) add_whole(total + n + j * L, sums[j], L);
-    }
-    for (; used && n < N; n += L) {
-        vi sum = {0};
-        for (long b = 0; b < used; b++) sum += __builtin_convertvector(inputs[b] * get(rows[b] + n, N - n), vi);
-        add_whole(total + n, sum, N - n);
-    }
+/* Add the outer products of `count` examples to ROWS rows and `vectors` vectors of the sum. Each product is rounded towards zero. */
+INLINE void add_tile(const int ROWS, const int vectors, const float *x, long K, const float *d, long N, long count, long left, int64_t *total) {
+    vi sums[TALLEST][WIDEST] = {{{0}}};
+    for (long b = 0; b < count; b++, x += K, d += N)
+        UNROLL for (int j = 0; j < vectors; j++) {
+            const vf due = vectors > 1 ? V(d + j * L) : get(d, left);
+            UNROLL for (int i = 0; i < ROWS; i++) sums[i][j] += __builtin_convertvector(x[i] * due, vi);
+        }
+    UNROLL for (int i = 0; i < ROWS; i++) UNROLL for (int j = 0; j < vectors; j++) add_whole(total + i * N + j * L, sums[i][j], vectors > 1 ? L : left);
+}
+
+INLINE void add_rows(const int ROWS, const float *x, long K, const float *d, long N, long count, int64_t *total) {
+    long n = 0;
+    for (; n + WIDEST * L <= N; n += WIDEST * L) add_tile(ROWS, WIDEST, x, K, d + n, N, count, L, total + n);
+    for (; n < N; n += L) add_tile(ROWS, 1, x, K, d + n, N, count, N - n, total + n);
 }
 
 static void add_factors(const Network *net, const Node *node, long batch, int64_t *total) {
@@ -97,8 +95,11 @@ static void add_factors(const Network *net, const Node *node, long batch, int64_
     int64_t *kernel = part_of(net, total, node->step.weight);
     for (long b = 0; b < batch; b += AT_ONCE) {
         const long count = least(AT_ONCE, batch - b);
-        for (long k = 0; k < K; k++) add_row(f.x + b * K + k, K, f.d + b * N, count, N, kernel + k * N);
-        if (node->step.bias >= 0) add_row(&(float){1}, 0, f.d + b * N, count, N, part_of(net, total, node->step.bias));
+        const float *x = f.x + b * K, *d = f.d + b * N;
+        long k = 0;
+        for (; k + TALLEST <= K; k += TALLEST) add_rows(TALLEST, x + k, K, d, N, count, kernel + k * N);
+        for (; k < K; k++) add_rows(1, x + k, K, d, N, count, kernel + k * N);
+        if (node->step.bias >= 0) add_rows(1, &(float){1}, 0, d, N, count, part_of(net, total, node->step.bias));
     }
 }
 
