@@ -107,7 +107,10 @@ void multiply(const Product *p) {
                 else if (is_scattered || (p->b_step % L && count > 4)) {
                     const float *from = p->b + k * p->b_step + n;
                     for (long i = 0; i < block.depth; i++, from += p->b_step)
-                        UNROLL for (int j = 0; j < WIDEST; j++) if (j < width) panel[i * width + j] = V(from + j * L);
+                        UNROLL for (int j = 0; j < WIDEST; j++) if (j < width) {
+                            panel[i * width + j] = V(from + j * L);
+                            __builtin_prefetch(from + (j + WIDEST) * L, 0, 2); /* for the next panel */
+                        }
                 } else block.b = p->b + k * p->b_step + n, block.b_step = p->b_step;
                 block.bias = p->bias && !k ? p->bias + n : 0;
                 block.c = p->c + origin(p->c_rows, m) + n;

@@ -1,5 +1,6 @@
 /* Winograd's transforms and their transposes. `matrices.py` writes `matrices.h`. */
 #include "tiles.h"
+#include <stdint.h>
 #include "matrices.h"
 #include "network.h"
 #include "vectors.h"
@@ -78,10 +79,18 @@ INLINE Square square_of(const Tiles *t, const int M, long tile) {
     return (Square){((image * t->shape.height + y) * t->shape.width + x) * C, t->shape.width * C, C, -y, t->shape.height - y, -x, t->shape.width - x};
 }
 
+/* Prefetch a tile's share of the images, two rows of tiles ahead. The processor does not foresee the order in which tiles read them. */
+INLINE void fetch_ahead(const Tiles *t, const int M, long tile, const float *x) {
+    const long share = parts_of(size_of(t->shape), t->down * t->right);
+    const uintptr_t first = (uintptr_t)x + 4 * (tile * share + 2 * M * t->shape.width * t->shape.channels);
+    for (long i = 0; i < 4 * share; i += 64) __builtin_prefetch((const void *)(first + i), 0, 2);
+}
+
 INLINE void tiles_up(const int T, const float *P, const int K, const int M, const Tiles *t, const float *x, Transformed v) {
     for (long tile = 0; tile < t->count; tile++) {
         const Square s = square_of(t, M, t->first + tile);
         float *to = v.at + tile * v.row;
+        fetch_ahead(t, M, t->first + tile, x);
         if (is_whole(K, s)) for (long c = 0; c < s.column; c += L) square_up(T, P, K, 1, x + c, s, to + c, v.apart);
         else for (long c = 0; c < s.column; c += L) square_up(T, P, K, 0, x + c, s, to + c, v.apart);
     }
