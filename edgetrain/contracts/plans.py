@@ -46,6 +46,8 @@ PlannedActivation = Literal[
     "softplus",
     "softsign",
     "mish",
+    "reciprocal",
+    "nonzero",
 ]
 MOST_SOURCES: Final = 8
 MOST_VALUES: Final = 65_536

@@ -1,4 +1,4 @@
-/* Keras's activations, each with its derivative. */
+/* Keras's activations, and two functions for masks, each with its derivative. */
 #include "activations.h"
 #include "functions.h"
 #include "network.h"
@@ -43,6 +43,8 @@ INLINE Point curve(const int activation, vf x) {
     case SELU: return elu(x, 1.673263242f, 1.050700987f);
     case SOFTPLUS: return (Point){softplus(x), sigmoid(x)};
     case SOFTSIGN: return y = 1.f / (1.f + absolute(x)), (Point){x * y, y * y};
+    case RECIPROCAL: return y = 1.f / x, (Point){y, -y * y};
+    case NONZERO: return (Point){kept(x != ZERO, ZERO + 1.f), ZERO};
     default: return y = hyperbolic_tangent(softplus(x)), gated(x, (Point){y, (1.f - y * y) * sigmoid(x)});
     }
 }
@@ -63,7 +65,7 @@ void activate(const Network *net, const Node *node, const float *x, long begin, 
     case LINEAR: if (x != y) copy(y, x, count, 0); break;
     case RELU: for (long i = 0; i < count; i += L) put(y + i, ramp(V(x + i), leak, cap), count - i); break;
     CASE(SIGMOID) CASE(TANH) CASE(GELU) CASE(GELU_TANH) CASE(SILU) CASE(HARD_SIGMOID) CASE(HARD_SILU)
-    CASE(ELU) CASE(SELU) CASE(SOFTPLUS) CASE(SOFTSIGN) CASE(MISH)
+    CASE(ELU) CASE(SELU) CASE(SOFTPLUS) CASE(SOFTSIGN) CASE(MISH) CASE(RECIPROCAL) CASE(NONZERO)
     }
 }
 

@@ -1,5 +1,8 @@
 /* Scaled dot-product attention with several heads (Vaswani et al., NeurIPS 2017). The sources are the projected queries, keys and values,
-   each [steps][heads][numbers]. Dropout applies to the probabilities, [heads][queries][keys]. */
+   each [steps][heads][numbers]. Dropout applies to the probabilities, [heads][queries][keys].
+
+   Two further sources are masks: 0 for each query, and for each key, that is padding. As in Keras, a query without any key gives all keys
+   the same probability, or 0 if the layer has dropout. */
 #include <math.h>
 #include "functions.h"
 #include "network.h"
@@ -54,6 +57,17 @@ static void softmax(const Work *w, int causal, float *scores) {
     }
 }
 
+/* Write `value` for the pairs of a query and a key that a head's masks exclude. */
+static void hide(const Node *node, const Work *w, long head, float *pairs, float value) {
+    const long b = head / node->step.groups, keys = w->keys;
+    const float *query_mask = node->from[3]->result + b * w->queries, *key_mask = node->from[4]->result + b * keys;
+    for (long row = 0; row < w->queries; row++, pairs += keys) {
+        const long seen = query_mask[row] == 0 ? 0 : node->step.causal ? row + 1 : keys;
+        for (long k = 0; k < keys; k += L) put(pairs + k, pick(lanes(seen - k) & (V(key_mask + k) != ZERO), V(pairs + k), ZERO + value), keys - k);
+    }
+}
+static int is_masked(const Node *node) { return node->step.source_count > 3; }
+
 /* Apply a head's dropout to x. Return the result, which is in y unless there is no dropout. */
 static const float *dropped(const Network *net, const Node *node, const Work *w, long head, const float *x, float *y) {
     const float rate = node->step.rate, factor = 1 / (1 - rate);
@@ -79,7 +93,9 @@ static void forward(Network *net, Node *node, int batch) {
         const Head at = head_of(&w, node->step.groups, head);
         float *p = w.probabilities + (net->training ? head * w.queries * w.keys : 0);
         multiply(&(Product){w.queries, w.keys, w.key_size, q + at.query, {w.key_row, 0}, {1, 0}, k + at.key, w.key_row, 1, p, {w.keys, 0}, 0, 0});
-        softmax(&w, node->step.causal, p);
+        if (is_masked(node)) hide(node, &w, head, p, -1e30f);
+        softmax(&w, node->step.causal && !is_masked(node), p);
+        if (is_masked(node) && node->step.rate != 0) hide(node, &w, head, p, 0);
         multiply(&(Product){w.queries, w.value_size, w.keys, dropped(net, node, &w, head, p, w.dropped), {w.keys, 0}, {1, 0},
                             v + at.value, w.value_row, 0, node->result + at.result, {w.value_row, 0}, 0, 0});
     }
@@ -100,6 +116,7 @@ static void backward(Network *net, Node *node, int batch) {
     const Work w = work_of(net, node);
     const float *q = node->from[0]->result, *k = node->from[1]->result, *v = node->from[2]->result;
     const Due dq = claim(node->from[0]), dk = claim(node->from[1]), dv = claim(node->from[2]);
+    for (int mask = 3; mask < node->step.source_count; mask++) cleared_due(node->from[mask], batch);
     const Axis rows = {w.keys, 0}, columns = {1, 0}, key_rows = {w.key_row, 0}, value_rows = {w.value_row, 0};
     for (long head = 0; head < (long)batch * node->step.groups; head++) {
         const Head at = head_of(&w, node->step.groups, head);
@@ -107,6 +124,7 @@ static void backward(Network *net, Node *node, int batch) {
         multiply(&(Product){w.queries, w.keys, w.value_size, d, value_rows, columns, v + at.value, w.value_row, 1, w.due, rows, 0, 0});
         dropped(net, node, &w, head, w.due, w.due);
         before_softmax(&w, p, w.due);
+        if (is_masked(node)) hide(node, &w, head, w.due, 0);
         if (dq.at) multiply(&(Product){w.queries, w.key_size, w.keys, w.due, rows, columns, k + at.key, w.key_row, 0, dq.at + at.query, key_rows, 0, dq.add});
         if (dk.at) multiply(&(Product){w.keys, w.key_size, w.queries, w.due, columns, rows, q + at.query, w.key_row, 0, dk.at + at.key, key_rows, 0, dk.add});
         if (dv.at)

@@ -1,15 +1,7 @@
 /* Steps that only move numbers: concatenation, upsampling, and cropping or padding. Each has one loop for both directions. */
-#include <string.h>
 #include "network.h"
 #include "operators.h"
 #include "vectors.h"
-
-/* Return where a source's gradient is added, after clearing it if it has none yet. */
-static float *cleared_due(Node *source, int batch) {
-    const Due dx = claim(source);
-    if (dx.at && !dx.add) memset(dx.at, 0, 4 * batch * source->size);
-    return dx.at;
-}
 
 /* Copy `count` numbers from a source to the result. With `dx`, add their gradient to it instead. */
 INLINE void move(const Node *node, const Node *source, float *dx, long from, long to, long count) {

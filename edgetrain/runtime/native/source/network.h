@@ -3,13 +3,14 @@
 #define EDGETRAIN_NETWORK
 
 #include <stdint.h>
+#include <string.h>
 #include "room.h"
 
 enum {
     CONVOLUTION, DEPTHWISE, DENSE, MAX_POOLING, AVERAGE_POOLING, ACTIVATION, RESCALING, UPSAMPLING, ADD, MULTIPLY, CONCATENATE, CROP,
     DROPOUT, BATCH_NORMALIZATION, GROUP_NORMALIZATION, LAYER_NORMALIZATION, ATTENTION, EMBEDDING, PARAMETER, CONSTANT
 };
-enum { LINEAR, RELU, SIGMOID, TANH, GELU, GELU_TANH, SILU, HARD_SIGMOID, HARD_SILU, ELU, SELU, SOFTPLUS, SOFTSIGN, MISH };
+enum { LINEAR, RELU, SIGMOID, TANH, GELU, GELU_TANH, SILU, HARD_SIGMOID, HARD_SILU, ELU, SELU, SOFTPLUS, SOFTSIGN, MISH, RECIPROCAL, NONZERO };
 enum { SOFTMAX, BINARY, SQUARED, ABSOLUTE, HUBER, HINGE, SQUARED_HINGE, CENTRES, REGIONS };
 enum { SGD, MOMENTUM, RMSPROP, ADAM };
 /* What a pass does with gradients: add them to the weights, store them, add them to the stored ones, or apply the `Rule`. */
@@ -108,6 +109,12 @@ static inline Due claim(Node *source) {
     const Due due = {source->learns ? source->due : 0, source->has_due};
     source->has_due = 1;
     return due;
+}
+/* Return where a source's gradient is added, after clearing it if it has none yet. */
+static inline float *cleared_due(Node *source, int batch) {
+    const Due due = claim(source);
+    if (due.at && !due.add) memset(due.at, 0, 4 * batch * source->size);
+    return due.at;
 }
 
 #endif

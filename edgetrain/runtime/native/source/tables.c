@@ -29,8 +29,7 @@ static void embedding_backward(Network *net, Node *node, int batch) {
     const long C = node->step.out.channels, size = net->about.weights[node->step.weight].size, rows = size / C;
     const Due direct = destination(net, node->step.weight);
     float *change = direct.at ? direct.at : floats(&(Room){net->scratch.base, 0}, size);
-    const Due ids = claim(node->from[0]);
-    if (ids.at && !ids.add) memset(ids.at, 0, 4 * batch * node->from[0]->size);
+    cleared_due(node->from[0], batch); /* ids have no gradient */
     if (!direct.add) memset(change, 0, 4 * size);
     for (long i = 0; i < batch * node->from[0]->size; i++) copy(change + most(row_of(node->from[0]->result[i], rows), 0) * C, node->due + i * C, C, 1);
     if (!direct.at) commit(net, node->step.weight, 0, size, change);
