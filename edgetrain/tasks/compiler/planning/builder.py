@@ -59,7 +59,7 @@ class Builder:
         if rank > RANK_OF_IMAGE:
             raise NoPlan(f"its input has {rank} axes")
         number = self._step(operator, [self.number(source) for source in sources], variables, **settings)
-        return self._tensor(number, (None, *self.images[number][RANK_OF_IMAGE - max(rank, 1) :]))
+        return self._tensor(number, (None, *self.images[number][RANK_OF_IMAGE - rank :]))
 
     def number(self, tensor: Tensor) -> int:
         """Return the number of a result with the tensor's shape."""
@@ -87,6 +87,13 @@ class Builder:
                 f"it has a constant with {prod(shape):,} numbers: expected at most {MOST_VALUES:,} finite ones"
             )
         return self._tensor(self._step("constant", [], shape=image, values=tuple(numbers.tolist())), (None, *shape))
+
+    def is_given(self, tensor: Tensor) -> bool:
+        """Return whether a tensor is the input, or a part of it."""
+        number = self._numbers[id(tensor)][1]
+        while number and self.steps[number - 1].operator in ("crop", "reshape"):
+            (number,) = self.steps[number - 1].sources
+        return not number
 
     def _tensor(self, number: int, shape: tuple[int | None, ...]) -> Tensor:
         tensor = KerasTensor(shape)

@@ -9,7 +9,6 @@ import numpy as np
 from keras import config, layers
 
 from edgetrain.contracts import PlannedOperator
-from edgetrain.runtime.native.shapes import image_of
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
 from edgetrain.tasks.compiler.planning.operations import activated, bordered, combined, concatenated, reduced
 
@@ -61,12 +60,13 @@ def _global(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor
     return reduced(plan, operator, inputs, range(1, len(shape_of(inputs))), keepdims=layer.keepdims)
 
 
-def _dropout(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | None, ...] | None = None) -> Tensor:
+    """Plan a dropout. `spatial` is the `noise_shape` of a layer that drops whole channels."""
     if not layer.rate:
         return inputs
-    if layer.noise_shape is None:
+    if (noise_shape := spatial or layer.noise_shape) is None:
         return plan.add("dropout", [inputs], rate=layer.rate)
-    batch, *extents = layer.noise_shape
+    batch, *extents = noise_shape
     if batch is not None:
         raise NoPlan("its noise_shape has a number for the batch's axis: expected None")
     shape = tuple(own or whole for own, whole in zip(extents, shape_of(inputs), strict=True))
@@ -90,7 +90,7 @@ def _batch_normalization(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Tensor = None, **settings: Any) -> Tensor:
-    _expect(layer, _use_gate=False, _sliding_window=None, _attention_axes=(1,))
+    _expect(layer, _use_gate=False, _sliding_window=None, _attention_axes=(1,), _activity_regularizer=None)
     causal = bool(settings.pop("use_causal_mask", False))
     if settings.pop("return_attention_scores", False) or settings:
         raise NoPlan(f"it is called with {min(settings, default='return_attention_scores')}")
@@ -139,7 +139,7 @@ def _borders(sign: int, setting: str, plan: Builder, layer: Any, inputs: Tensor)
 def _merged(operator: PlannedOperator, plan: Builder, _: Any, inputs: Sequence[Tensor]) -> Tensor:
     """Add or multiply as Keras's merging layers do: a batch with fewer axes gets new ones after its first."""
     rank = max(len(shape_of(x)) for x in inputs)
-    return combined(plan, operator, [plan.reshaped(x, image_of(shape_of(x))[-rank:]) for x in inputs])
+    return combined(plan, operator, [plan.reshaped(x, (1,) * (rank - len(shape_of(x))) + shape_of(x)) for x in inputs])
 
 
 def _each(names: str, function: Callable[..., Tensor]) -> dict[type, Callable[..., Tensor]]:
@@ -154,12 +154,13 @@ LAYERS: Final[Mapping[type, Callable[..., Tensor]]] = {
     **_each("AveragePooling", partial(_pooling, "average_pooling")),
     **_each("GlobalMaxPooling", partial(_global, "max_pooling")),
     **_each("GlobalAveragePooling", partial(_global, "average_pooling")),
-    **_each("SpatialDropout", _dropout),
     **_each("UpSampling", _upsampling),
     **_each("ZeroPadding", partial(_borders, 1, "padding")),
     **_each("Cropping", partial(_borders, -1, "cropping")),
     layers.Dense: _dense,
     layers.Dropout: _dropout,
+    layers.SpatialDropout1D: partial(_dropout, spatial=(None, 1, None)),
+    layers.SpatialDropout2D: partial(_dropout, spatial=(None, 1, 1, None)),
     layers.BatchNormalization: _batch_normalization,
     layers.GroupNormalization: lambda plan, layer, inputs: _normalization(
         plan, layer, inputs, "group_normalization", groups=layer.groups

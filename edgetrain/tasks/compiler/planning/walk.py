@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 from unittest.mock import patch
 
-from keras import Layer, Operation, Sequential, StatelessScope
+from keras import Layer, Operation, Sequential, StatelessScope, tree
 from keras.src.models.functional import Functional, unpack_singleton
 
 from edgetrain.contracts import PlanStep, TaskSpec
@@ -17,7 +17,7 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.native.layout import LOSSES, laid_out
 from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.compiler.lowering import title_of
-from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor
+from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, shape_of
 from edgetrain.tasks.compiler.planning.fusing import fused
 from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS, TRAINED
 from edgetrain.tasks.compiler.planning.operations import OPERATIONS
@@ -43,18 +43,32 @@ def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanS
     return steps
 
 
+class _Unread(StatelessScope):  # type: ignore[misc]
+    """A scope in which no variable changes, and those of the program cannot be read: a plan would keep their values as constants."""
+
+    def __init__(self, variables: Sequence[Any]) -> None:
+        super().__init__()
+        self._unread = {*map(id, variables)}
+
+    def get_current_value(self, variable: Any) -> Any:
+        if id(variable) in self._unread:
+            raise NoPlan(f"it computes with the weight {variable.name}: expected only its sum or product with examples")
+        return super().get_current_value(variable)
+
+
 class _Walk:
     """One call of a model."""
 
     def __init__(self, spec: TaskSpec, variables: Sequence[Any], *, training: bool) -> None:
         self._plan, self._mode = Builder(spec.seen.shape, variables), training
+        self._scope = _Unread(variables)
         #: The values of `training` of the layers whose calls are in progress.
         self._trainings = [training]
 
     def through(self, model: Any) -> tuple[PlanStep, ...]:
         """Return the model's steps. No variable changes, and Keras records no call."""
         with (
-            StatelessScope(),
+            self._scope,
             patch.object(Layer, "__call__", lambda *args, **kwargs: self._layer(*args, **kwargs)),
             patch.object(Operation, "symbolic_call", lambda *args, **kwargs: self._operation(*args, **kwargs)),
         ):
@@ -95,7 +109,7 @@ class _Walk:
         if kind.call is Sequential.call and layer._functional:
             return self._called(layer._functional, args, kwargs)
         if kind.call is Functional.call:
-            return unpack_singleton(layer._run_through_graph((*args, *kwargs.values())[0], operation_fn=self._in_graph))
+            return self._graph(layer, (*args, *kwargs.values())[0])
         call = inspect.signature(layer.call).bind(*args, **kwargs)
         training = call.arguments.get("training")
         training = self._trainings[-1] = self._trainings[-1] if training is None else training
@@ -106,9 +120,26 @@ class _Walk:
             return LAYERS[kind](self._plan, layer, **given)
         if kind.call.__module__.startswith("keras.") and kind not in CALLED and kind.call is not Sequential.call:
             raise NoPlan("the engine does not have this layer")
+        if any(mask is not None for mask in tree.flatten(layer.compute_mask(call.args[0], None))):
+            raise NoPlan("it computes a mask")
         if "training" in call.signature.parameters:
             call.arguments["training"] = training
         return layer.call(*call.args, **call.kwargs)
+
+    def _graph(self, model: Any, inputs: Any) -> Any:
+        """Call a functional model. If it has a list of inputs and gets a dictionary, the keys are their names."""
+        if isinstance(inputs, dict) and not isinstance(model._inputs_struct, dict):
+            inputs = [inputs[one.name] for one in model.inputs]
+        fitted = [self._as_input(*pair) for pair in zip(tree.flatten(inputs), model.inputs, strict=True)]
+        return unpack_singleton(model._run_through_graph(fitted, operation_fn=self._in_graph))
+
+    def _as_input(self, x: Tensor, wanted: Tensor) -> Tensor:
+        """Return a tensor as a model's `Input` takes it: Keras adds or removes a last axis of length 1, and converts the numbers."""
+        if wanted.dtype != "float32" and not self._plan.is_given(x):
+            raise NoPlan(f"it converts computed numbers to {wanted.dtype}")
+        if len(x.shape) == len(wanted.shape):
+            return x
+        return self._plan.reshaped(x, (*shape_of(x), 1)[: len(wanted.shape) - 1])
 
     def _in_graph(self, operation: Any) -> Callable[..., Any]:
         """Return an operation as a model's graph calls it: with the model's `training`, whatever it was built with."""
