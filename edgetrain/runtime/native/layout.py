@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from math import prod
 from typing import Final
 
 from edgetrain.contracts import PlanStep, TaskSpec
@@ -118,6 +119,8 @@ def _check_loss(spec: TaskSpec, answer: Image, computed: Image) -> None:
         fits = answer == computed and answer.channels > BOX_NUMBERS and not (labels % OBJECT_NUMBERS or spec.steps)
     else:
         fits = answer.size == labels * (answer.channels if spec.loss == "softmax_cross_entropy" else 1)
+    if spec.weighted and spec.loss == "softmax_cross_entropy" and prod(spec.steps) != labels:
+        raise ProgramInvalid(f"task.json has the kind {spec.kind}, and weights for {labels} classes of an example")
     if not fits:
         raise ProgramInvalid(f"the plan in task.json ends with {answer}: task.json has other labels")
 
