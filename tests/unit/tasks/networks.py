@@ -304,6 +304,27 @@ NETWORKS: dict[str, Any] = {
 }
 
 
+def random_images(rng, shape):
+    return rng.standard_normal((BATCH, *shape)).astype(np.float32)
+
+
+def flat_images(rng, shape):
+    """Return images of a single colour, like a drawing's background: every max-pool window is a tie."""
+    return np.broadcast_to(rng.random((BATCH, *(1 for _ in shape)), np.float32), (BATCH, *shape)).copy()
+
+
+def partly_flat_images(rng, shape):
+    """Return images with a white background and some ink, and one that is all zeros."""
+    x = np.ones((BATCH, *shape), np.float32)
+    inked = rng.random(x.shape) < 0.2
+    x[inked] = rng.random(int(inked.sum()), np.float32)
+    x[0] = 0
+    return x
+
+
+IMAGES = {"random": random_images, "flat": flat_images, "partly flat": partly_flat_images}
+
+
 @dataclass(frozen=True)
 class Exported:
     """A network with its exported program. `network` is the traced model, if TensorFlow differentiates it."""

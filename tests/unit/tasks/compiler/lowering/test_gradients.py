@@ -1,40 +1,16 @@
 """Compare exported programs with TensorFlow's gradients, for every layer with a lowering."""
 
-from functools import cache
-
 import numpy as np
 import pytest
 
 from edgetrain.runtime import signatures
-from edgetrain.runtime.engines import native_engine
 from edgetrain.tasks.compiler import variables
 from edgetrain.tasks.registry import get_task
-from tests.unit.tasks.networks import BATCH, NETWORKS, exported, partitions, tensorflow_steps
+from tests.unit.tasks.networks import BATCH, IMAGES, NETWORKS, exported, partitions, random_images, tensorflow_steps
 
 RATE = 0.3
 #: Tolerances for rounding with different orders of summation.
 CLOSE = {"rtol": 2e-4, "atol": 2e-6}
-
-
-def random_images(rng, shape):
-    return rng.standard_normal((BATCH, *shape)).astype(np.float32)
-
-
-def flat_images(rng, shape):
-    """Return images of a single colour, like a drawing's background: every max-pool window is a tie."""
-    return np.broadcast_to(rng.random((BATCH, *(1 for _ in shape)), np.float32), (BATCH, *shape)).copy()
-
-
-def partly_flat_images(rng, shape):
-    """Return images with a white background and some ink, and one that is all zeros."""
-    x = np.ones((BATCH, *shape), np.float32)
-    inked = rng.random(x.shape) < 0.2
-    x[inked] = rng.random(int(inked.sum()), np.float32)
-    x[0] = 0
-    return x
-
-
-IMAGES = {"random": random_images, "flat": flat_images, "partly flat": partly_flat_images}
 MASKS = {
     "of all": np.ones(BATCH),
     "of all but one": np.arange(BATCH) != 1,
@@ -66,30 +42,9 @@ def check(program, x, mask):
     for i, (name, before) in enumerate(program.weights.items()):
         np.testing.assert_allclose(found[signatures.gradient(i)], RATE * wanted[i], **CLOSE, err_msg=name)
         np.testing.assert_allclose(after[signatures.weight(i)], before - RATE * wanted[i], **CLOSE, err_msg=name)
-    check_engine_in_c(program, x, y, mask > 0, loss, wanted)
     if not mask.any():
         assert loss == 0
         assert not any(found[signatures.gradient(i)].any() for i in range(len(wanted)))
-
-
-def check_engine_in_c(program, x, y, chosen, loss, wanted):
-    """Check the engine in C, which accepts any number of examples and needs no mask."""
-    assert program.spec.plan, "every layer that has a lowering has a form in C, too"
-    engine = native(program.spec.title)
-    if engine is None or not chosen.any():
-        return
-    for i, weight in enumerate(program.weights.values()):
-        engine.weight(i)[...] = weight
-    found = engine.gradients(x[chosen], {"y": y[chosen]}, RATE, np.random.default_rng(0))
-    assert found == pytest.approx(loss, rel=1e-5, abs=1e-6)
-    for i, name in enumerate(program.weights):
-        np.testing.assert_allclose(engine.gradient(i), RATE * wanted[i], **CLOSE, err_msg=f"{name} in C")
-
-
-@cache
-def native(network):
-    """Return one engine for each network. Earlier batches must not affect later ones."""
-    return native_engine(exported(network).spec)
 
 
 @pytest.mark.parametrize("network", NETWORKS)

@@ -1,0 +1,61 @@
+"""Both engines compute what TensorFlow does, for each network of the table, with the same random numbers."""
+
+from itertools import product
+from typing import get_args
+
+import numpy as np
+import pytest
+
+from edgetrain.contracts import PlannedOperator, PlanStep
+from edgetrain.contracts.plans import PlannedActivation
+from edgetrain.errors import DataInvalid
+from edgetrain.runtime.native.engine import NativeEngine
+from edgetrain.runtime.native.layout import LOSSES
+from edgetrain.tasks.compiler import exporting
+from edgetrain.tasks.compiler.differentiating.settings import layers_within
+from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS
+from tests.slow import slow_except
+from tests.unit.engines import cases, reference
+from tests.unit.engines.table import PLANNED
+from tests.unit.tasks.networks import NETWORKS
+
+#: For LiteRT a network must be converted. Other tests of `make test` convert those in `NETWORKS`.
+SAMPLE = (*NETWORKS, "dropouts", "attentions", "batch normalisations", "words", "weighted steps")
+
+
+@pytest.mark.parametrize("name", PLANNED)
+def test_the_engine_in_c_equals_tensorflow(name, library):
+    model, spec = reference.network(name)
+    assert spec.plan, exporting.unplanned_because(model, spec)
+    cases.check(NativeEngine(library, spec), reference.case(name))
+
+
+@pytest.mark.parametrize("name", slow_except(PLANNED, *SAMPLE))
+def test_litert_equals_tensorflow(name):
+    cases.check(reference.engine(name, "litert"), reference.case(name))
+
+
+def test_the_table_has_all_that_a_plan_can_have():
+    models, specs = zip(*map(reference.network, PLANNED), strict=True)
+    steps = [step for spec in specs for step in spec.plan]
+    # Only plans of earlier versions have these two.
+    assert set(get_args(PlannedOperator)) - {step.operator for step in steps} == {"flatten", "sigmoid"}
+    assert {step.activation for step in steps} == {None, *get_args(PlannedActivation)}
+    assert {name for step in steps for name in step.model_dump()} == PlanStep.model_fields.keys()
+    assert {spec.loss for spec in specs} == set(LOSSES)
+    assert {*LAYERS, *CALLED} <= {type(layer) for model in models for layer in layers_within(model)}
+
+
+@pytest.mark.parametrize(
+    ("kind", "unknown"), [*product(("native", "litert"), (20, -21, 3e9)), ("native", -1), ("native", np.nan)]
+)
+def test_an_unknown_id_is_reported_once(kind, unknown, library):
+    """LiteRT counts a negative id from the table's end, as Keras does."""
+    engine, case = reference.engine("words", kind), reference.case("words")
+    x, y = reference.examples("words", 3, rng := np.random.default_rng(0))
+    x[-1, -1] = unknown
+    with pytest.raises(DataInvalid, match="Embedding has no row"):
+        engine.infer(list(case.weights.values()), x)
+    with pytest.raises(DataInvalid, match="Embedding has no row"):
+        engine.step(cases.batch_of(x, y), cases.RATE, rng)
+    cases.check(engine, case)
