@@ -32,6 +32,7 @@ def require(layer: Any, holds: bool, otherwise: str) -> None:
 
 def check_common(layer: Any) -> None:
     """Refuse settings that no block supports, for any type of layer."""
+    require(layer, hasattr(layer, "dtype_policy"), "it is an operation: expected a layer")
     for name in EXTRAS:
         require(layer, getattr(layer, name, None) is None, f"{name}: expected none")
     require(layer, layer.dtype_policy.name == "float32", f"dtype {layer.dtype_policy.name}: expected float32")
