@@ -193,8 +193,9 @@ def transformer() -> Any:
     def ends(ids: Any) -> list[Any]:
         x = Own(with_places, parts=[layers.Embedding(IDS, 6), layers.Embedding(5, 6)])(ids)
         x = layers.LayerNormalization()(x + layers.Dropout(0.1)(layers.MultiHeadAttention(2, 3)(x, x)))
-        pairs = layers.Embedding(IDS, 17, embeddings_regularizer="l2")(layers.Reshape((2, 2))(ids[:, 1:]))
-        return [layers.GlobalAveragePooling1D()(layers.Dense(7, "gelu")(x)), pairs]
+        whole = Input((2, 2), dtype="int32")  # as in a model with several inputs, which are parts of an example
+        pairs = Model(whole, layers.Embedding(IDS, 17, embeddings_regularizer="l2")(whole))
+        return [layers.GlobalAveragePooling1D()(layers.Dense(7, "gelu")(x)), pairs(layers.Reshape((2, 2))(ids[:, 1:]))]
 
     return graph((5,), ends)
 
@@ -251,7 +252,7 @@ def own_layers() -> Any:
         (4, 3),
         5,
         Own(lambda own, x: x * own.w[0] + own.w[1], (5,), (1, 4, 5), regularizer=regularizers.L1L2(0.01, 0.02)),
-        Own(lambda own, x: ops.subtract(own.w[1], (x - own.w[0]) * own.w[2]), (4, 1), (5,), ()),
+        Own(lambda own, x: ops.subtract(own.w[1], (x - own.w[0]) * own.w[2]), (4, 1), (5,), (1,)),
         Own(lambda own, x: x * ops.exp(own.w[0]) + own.w[0], (5,), trainable=False),
         layers.Lambda(lambda x, factor: x[:, ::1, -2:] * factor, arguments={"factor": 3}),
         layers.Lambda(lambda x: activations.gelu(x, approximate=True)),
@@ -340,6 +341,7 @@ PLANNED: dict[str, Entry] = {
     "transformer": Entry(transformer, has_ids=True),
     "broadcasts": Entry(broadcasts),
     "operations": Entry(operations),
+    "joined by operations": Entry(lambda: graph((5,), lambda x: [layers.Dense(5)(x) * x + x])),
     "own layers": Entry(own_layers),
     "nested": Entry(nested),
     "penalised": Entry(penalised),
