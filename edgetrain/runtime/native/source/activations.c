@@ -24,7 +24,7 @@ INLINE Point gated(vf x, Point gate) { return (Point){x * gate.value, gate.value
 
 INLINE Point elu(vf x, float alpha, float scale) {
     const vf e = exponential(x) * (alpha * scale);
-    return (Point){pick(x > ZERO, x * scale, e - alpha * scale), pick(x > ZERO, ZERO + scale, e)};
+    return (Point){pick(x > ZERO, x * scale, e - alpha * scale), pick(x >= ZERO, ZERO + scale, e)};
 }
 
 INLINE Point curve(const int activation, vf x) {
