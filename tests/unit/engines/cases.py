@@ -65,11 +65,11 @@ def check(engine, case: Case) -> None:
             _compare(engine.gradient(i).copy(), batch[name], f"{where}: gradient of {name}")
         assert engine.step(batch_of(x, y), RATE, np.random.default_rng(SEED)) == loss, where
         for i, (name, before) in enumerate(case.weights.items()):
-            _compare(before - engine.weight(i), batch[name], f"{where}: step of {name}", before)
+            _compare(engine.weight(i) - before, -batch[name], f"{where}: step of {name}", before)
 
 
 def _compare(found, wanted, what, weight=0.0):
-    """Allow for other orders of summation, and for the rounding of a `weight` from which the values were subtracted."""
-    np.testing.assert_allclose(found, wanted, rtol=2e-4, atol=2e-6, err_msg=what)
+    """Allow for other orders of summation, and for the rounding of a `weight` to which the values were added."""
+    np.testing.assert_allclose(weight + found, weight + wanted, rtol=2e-4, atol=2e-6, err_msg=what)
     allowed = 2e-5 * np.linalg.norm(wanted) + 1e-7 + 2**-23 * np.linalg.norm(weight)
     assert np.linalg.norm(found - wanted) <= allowed, what

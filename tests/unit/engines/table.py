@@ -2,12 +2,13 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, get_args
 
 import numpy as np
 from keras import Input, Model, Sequential, activations, layers, ops, regularizers
 
 from edgetrain.contracts import TensorSpec
+from edgetrain.contracts.plans import PlannedActivation
 from tests.unit.tasks.compiler.differentiating.layer_table import TRAINED
 from tests.unit.tasks.networks import CLASSES, NETWORKS, conv, row
 
@@ -123,6 +124,15 @@ def curves() -> Any:
     separate += [layers.ReLU(1.5), layers.ReLU(2.0, 0.1), layers.Activation("mish")]
     fused = [layers.Dense(3, name) for name in (*names, "mish", layers.LeakyReLU(0.1))]
     return graph((4,), lambda x: [*map(_applied(4 * layers.Dense(5)(x)), (*separate, *fused))])
+
+
+def kinks() -> Any:
+    """Return activations of exact numbers. With blank inputs and new biases, a layer's sums are exactly 0."""
+    points = np.float32([0, 3, -3, 6, 1e-6, -1e-6, 20, -20, 90, -90])
+    names = ("relu", "relu6", "leaky_relu", *get_args(PlannedActivation))
+    members = [layers.Activation(name) for name in names if name != "gelu_tanh"]
+    exact = Own(lambda own, x: x * 0 + own.w[0], points.shape, initializer=lambda *_, **__: points)
+    return graph(points.shape, lambda x: [end / 30 for end in map(_applied(exact(x)), members)])
 
 
 def _applied(x: Any) -> Callable[[Any], Any]:
@@ -334,6 +344,7 @@ PLANNED: dict[str, Entry] = {
     "layers of series": Entry(series),
     "pools and borders": Entry(pools_and_borders),
     "curves": Entry(curves),
+    "kinks": Entry(kinks),
     "batch normalisations": Entry(batch_normalizations),
     "other normalisations": Entry(other_normalizations),
     "dropouts": Entry(dropouts),

@@ -1,6 +1,7 @@
 """The table and the fuzzer under gcc's address and undefined-behaviour sanitizers, for each processor's vector length."""
 
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -33,7 +34,8 @@ def gcc(folder: Path, *arguments) -> str:
 
 def compiled(folder: Path, lanes: int, *sources: Path) -> Path:
     """Compile sources into `folder`, and link all object files in it."""
-    gcc(folder, *FLAGS, f"-DLANES={lanes}", "-I.", f"-I{build.SOURCE}", "-c", *sources)
+    as_avx2 = ["-mno-avx512f"] if lanes == 8 and platform.machine() == "x86_64" else []  # it has fewer registers
+    gcc(folder, *FLAGS, f"-DLANES={lanes}", *as_avx2, "-I.", f"-I{build.SOURCE}", "-c", *sources)
     gcc(folder, "-shared", *SANITIZERS, *sorted(folder.glob("*.o")), "-lm", "-o", "engine.so")
     return folder / "engine.so"
 

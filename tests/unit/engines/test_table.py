@@ -1,5 +1,6 @@
 """Both engines compute what TensorFlow does, for each network of the table, with the same random numbers."""
 
+import ctypes
 from itertools import product
 from typing import get_args
 
@@ -11,6 +12,7 @@ from edgetrain.contracts.plans import PlannedActivation
 from edgetrain.errors import DataInvalid
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.layout import LOSSES
+from edgetrain.runtime.native.library import Library, library_file
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.differentiating.settings import layers_within
 from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS
@@ -28,6 +30,19 @@ def test_the_engine_in_c_equals_tensorflow(name, library):
     model, spec = reference.network(name)
     assert spec.plan, exporting.unplanned_because(model, spec)
     cases.check(NativeEngine(library, spec), reference.case(name))
+
+
+def test_the_build_for_avx2_equals_tensorflow(library, monkeypatch):
+    """A processor with AVX-512 never chooses it."""
+    loaded = ctypes.CDLL(str(library_file()))
+    if not hasattr(loaded, "processor_level"):
+        pytest.skip("only the library for x86 has two builds")
+    loaded.processor_level = lambda: 3
+    monkeypatch.setattr(ctypes, "CDLL", lambda _: loaded)
+    older = Library(library_file())
+    assert older.network_learn.__name__.endswith("_v3")
+    for case in map(reference.case, PLANNED):
+        cases.check(NativeEngine(older, case.spec), case)
 
 
 @pytest.mark.parametrize("name", slow_except(PLANNED, *SAMPLE))
