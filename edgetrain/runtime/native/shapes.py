@@ -77,7 +77,7 @@ def image_of(shape: Dimensions) -> Image:
     return Image(*(1, 1, 1, *shape)[-RANK_OF_IMAGE:]) if len(shape) <= RANK_OF_IMAGE else Image(1, 1, prod(shape))
 
 
-def _expect(found: Sequence[Dimensions], *wanted: Dimensions) -> None:
+def _expect(found: Sequence[Dimensions], *wanted: Sequence[float]) -> None:
     if list(found) != list(wanted[: len(found)]):
         raise Misfit(f"its weights are {[*map(list, found)]}: expected {[*map(list, wanted[: len(found)])]}")
 
@@ -98,7 +98,10 @@ def _convolution(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dim
         raise Misfit(f"its kernel is {list(kernel)}")
     height, width, _, last = (1, *kernel)[-RANK_OF_KERNEL:]
     filters = last if step.operator == "convolution" else source.channels
-    _expect(weights, (*kernel[:-2], source.channels, filters if step.operator == "convolution" else 1), (filters,))
+    channels = (
+        source.channels if step.operator == "convolution" else source.channels / last
+    )  # the source repeats each `last` times
+    _expect(weights, (*kernel[:-2], channels, last), (filters,))
     places, window = _moved(source, Window(height, width, *step.strides, 0, 0, *step.dilation), step.padding)
     if step.activation and step.size != (1, 1):
         raise Misfit(f"it has a pool and the activation {step.activation}: expected at most a relu")
@@ -183,8 +186,12 @@ def _normalization(step: PlanStep, sources: Sequence[Image], weights: Sequence[D
 
 
 def _attention(step: PlanStep, sources: Sequence[Image], _: Sequence[Dimensions]) -> Shapes:
-    queries, keys, values = sources
-    is_split = all(image.height == 1 and image.channels % step.groups == 0 for image in sources)
+    queries, keys, values, *masks = sources
+    if masks and [mask.size for mask in masks] != [queries.width, keys.width]:
+        raise Misfit(
+            f"its masks are {' and '.join(map(str, masks))}: expected one for the queries and one for the keys"
+        )
+    is_split = all(image.height == 1 and image.channels % step.groups == 0 for image in (queries, keys, values))
     if not is_split or queries.channels != keys.channels or keys.width != values.width:
         raise Misfit(f"it has {step.groups} heads for {', '.join(map(str, sources))}")
     scores = step.groups * queries.width * keys.width
@@ -223,7 +230,7 @@ KINDS: Final[Mapping[PlannedOperator, Kind]] = {
     "batch_normalization": replace(_NORM, weights=(2, 4), settings=("momentum", *_NORM.settings)),
     "group_normalization": replace(_NORM, settings=("groups", *_NORM.settings)),
     "layer_normalization": replace(_NORM, sources=(1, 1), settings=("epsilon", "unscaled")),
-    "attention": Kind(_attention, (3, 3), settings=("groups", "causal", "rate")),
+    "attention": Kind(_attention, (3, 5), settings=("groups", "causal", "rate")),
     "embedding": Kind(_embedding, weights=(1, 1)),
     "parameter": Kind(_given, (0, 0), (1, 1), ("shape",)),
     "constant": Kind(_given, (0, 0), settings=("shape", "values")),

@@ -82,6 +82,7 @@ def depthwise() -> Any:
         [layers.DepthwiseConv2D(3, use_bias=False), layers.BatchNormalization(), layers.Activation("hard_silu")],
         layers.SeparableConv2D(3, 3, strides=2, activation="silu"),
         layers.SeparableConv2D(2, 2, dilation_rate=2, padding="same", use_bias=False),
+        layers.SeparableConv2D(2, 2, depth_multiplier=3),
     )
 
 
@@ -121,7 +122,7 @@ def curves() -> Any:
     names += ("gelu", "relu6", "leaky_relu")
     separate = [layers.Lambda(getattr(ops, name)) for name in (*names, "relu")]
     separate += [layers.ELU(), layers.LeakyReLU(1.5)]
-    separate += [layers.ReLU(1.5), layers.ReLU(2.0, 0.1), layers.Activation("mish")]
+    separate += [layers.ReLU(1.5), layers.ReLU(2.0, 0.1), layers.Activation("mish"), layers.PReLU("normal")]
     fused = [layers.Dense(3, name) for name in (*names, "mish", layers.LeakyReLU(0.1))]
     return graph((4,), lambda x: [*map(_applied(4 * layers.Dense(5)(x)), (*separate, *fused))])
 
@@ -130,7 +131,7 @@ def kinks() -> Any:
     """Return activations of exact numbers. With blank inputs and new biases, a layer's sums are exactly 0."""
     points = np.float32([0, 3, -3, 6, 1e-6, -1e-6, 20, -20, 90, -90])
     names = ("relu", "relu6", "leaky_relu", *get_args(PlannedActivation))
-    members = [layers.Activation(name) for name in names if name != "gelu_tanh"]
+    members = [layers.Activation(name) for name in names if name not in ("gelu_tanh", "reciprocal", "nonzero")]
     exact = Own(lambda own, x: x * 0 + own.w[0], points.shape, initializer=lambda *_, **__: points)
     return graph(points.shape, lambda x: [end / 30 for end in map(_applied(exact(x)), members)])
 
@@ -210,6 +211,40 @@ def transformer() -> Any:
     return graph((5,), ends)
 
 
+class Encoder(layers.Layer):
+    """A layer that gives its mask to attention itself, as Keras's examples do."""
+
+    def __init__(self):
+        super().__init__()
+        self.supports_masking = True
+        self.attention, self.norm = layers.MultiHeadAttention(2, 2), layers.LayerNormalization()
+
+    def call(self, x, mask=None):
+        pairs = None if mask is None else ops.cast(mask[:, None, :], "int32")
+        return self.norm(x + self.attention(x, x, attention_mask=pairs))
+
+
+def masks() -> Any:
+    """Return attention for ids with padding anywhere, also before a causal query's first key. The last id is never padding."""
+
+    def ends(ids: Any) -> list[Any]:
+        attention, mean = layers.MultiHeadAttention, layers.GlobalAveragePooling1D
+        padded = ids * np.float32([0, *[1] * 17, 0]) + np.float32([0] * 18 + [3])
+        x, y = (layers.Embedding(IDS, 5, mask_zero=True)(padded) for _ in range(2))
+        z = layers.Add()([x, attention(2, 3)(x, x, use_causal_mask=True)])
+        dropped = attention(1, 4, dropout=0.2)(layers.Dense(3)(y), y, use_causal_mask=True)
+        unmasked = attention(2, 2)(y[:, :2], z)
+        return [
+            z[:, :],
+            dropped[:, :],
+            unmasked,
+            mean()(Sequential([layers.Dense(4), Encoder()])(z)),
+            mean(keepdims=True)(z),
+        ]
+
+    return graph((19,), ends)
+
+
 def broadcasts() -> Any:
     def ends(x: Any) -> list[Any]:
         a, b = conv(17, 1, activation=None)(x), conv(17, 2, activation="tanh")(x)
@@ -221,6 +256,7 @@ def broadcasts() -> Any:
             ops.tanh(a * ops.mean(b, 1, keepdims=True)) + ops.sum(a, (2, 3), keepdims=True) / 20,
             layers.Subtract()([a, b]) * layers.Average()([a, b, a]),
             ops.sigmoid(b * b),
+            a / (2 + b),
             layers.Add()([a, b] * 5) / 10,
         ]
 
@@ -350,6 +386,7 @@ PLANNED: dict[str, Entry] = {
     "dropouts": Entry(dropouts),
     "attentions": Entry(attentions),
     "transformer": Entry(transformer, has_ids=True),
+    "masks": Entry(masks, has_ids=True),
     "broadcasts": Entry(broadcasts),
     "operations": Entry(operations),
     "joined by operations": Entry(lambda: graph((5,), lambda x: [layers.Dense(5)(x) * x + x])),

@@ -61,6 +61,10 @@ def masked_by(layer):
     return computing(lambda own, x: through(x, *own.parts), parts=[layer, layers.GlobalAveragePooling1D()])
 
 
+def after_mask(layer):
+    return graph((4,), lambda x: [layer(layers.Embedding(3, 2, mask_zero=True)(x))[:, 0]])
+
+
 class Masker(layers.Layer):
     def call(self, x):
         return x
@@ -83,7 +87,6 @@ UNPLANNED = {
     "recurrent": (lambda: on_series(layers.GRU(2)), "(GRU): the engine does not have this layer"),
     "a subclass": (lambda: on_series(OwnDense(2)), "the engine does not have this layer"),
     "groups": (lambda: on_image(layers.Conv2D(2, 2, groups=2)), "it has groups=2"),
-    "a multiplier": (lambda: on_image(layers.SeparableConv2D(2, 2, depth_multiplier=2)), "depth_multiplier=2"),
     "channels first": (lambda: on_image(layers.Flatten("channels_first")), "channels_first"),
     "bilinear": (lambda: on_image(layers.UpSampling2D(interpolation="bilinear")), "interpolation='bilinear'"),
     "another axis": (lambda: on_image(layers.BatchNormalization(1)), "it has axis=1"),
@@ -126,8 +129,9 @@ UNPLANNED = {
         lambda: on_series(layers.Dense(2, kernel_regularizer=regularizers.OrthogonalRegularizer())),
         "its regularizer is OrthogonalRegularizer",
     ),
-    "masked ids": (lambda: graph((4,), lambda x: [layers.Embedding(3, 2, mask_zero=True)(x)[:, 0]]), "mask_zero=True"),
-    "a layer's mask": (lambda: masked_by(Masker()), "it computes a mask"),
+    "masked statistics": (lambda: after_mask(layers.BatchNormalization()), "its input has a mask"),
+    "a masked product": (lambda: after_mask(lambda x: layers.Multiply()([x, x])), "its input has a mask"),
+    "a layer's mask": (lambda: masked_by(Masker()), "its mask is not one number for each step"),
     "a Lambda's mask": (
         lambda: masked_by(layers.Lambda(lambda x: x, mask=lambda x, _: x[..., 0] > 0)),
         "it uses the operation Greater",
@@ -156,7 +160,6 @@ UNPLANNED = {
     "own noise": (lambda: computing(lambda _, x: x + random.uniform((4,), seed=1)), "random numbers"),
     "a stopped gradient": (lambda: computing(lambda _, x: ops.stop_gradient(x) + x), "the operation StopGradient"),
     "TensorFlow's functions": (lambda: computing(lambda _, x: tf.tanh(x)), "it cannot be planned"),
-    "a quotient": (lambda: computing(lambda _, x: 1 / x), "it divides by a computed value"),
     "rounded": (lambda: computing(lambda _, x: x * ops.cast(ops.cast(x, "int32"), "float32")), "numbers to int32"),
     "a mean of the batch": (lambda: computing(lambda _, x: x - ops.mean(x, 0)), "along the batch's axis"),
     "distant axes": (lambda: on_image(layers.Lambda(lambda x: ops.mean(x, (1, 3)))), "its axes are not neighbours"),

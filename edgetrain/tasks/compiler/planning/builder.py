@@ -95,6 +95,11 @@ class Builder:
             (number,) = self.steps[number - 1].sources
         return not number
 
+    def is_mask(self, tensor: Tensor) -> bool:
+        """Return whether a tensor is known to have only the numbers 0 and 1."""
+        number = self._numbers[id(tensor)][1]
+        return bool(number) and self.steps[number - 1].activation == "nonzero"
+
     def _tensor(self, number: int, shape: tuple[int | None, ...]) -> Tensor:
         tensor = KerasTensor(shape)
         self._numbers[id(tensor)] = tensor, number

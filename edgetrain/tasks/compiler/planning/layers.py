@@ -6,10 +6,12 @@ from math import prod
 from typing import Any, Final
 
 import numpy as np
-from keras import config, layers
+from keras import config, layers, ops
+from keras.src.backend import get_keras_mask, set_keras_mask
 
 from edgetrain.contracts import PlannedOperator
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
+from edgetrain.tasks.compiler.planning.masks import all_of
 from edgetrain.tasks.compiler.planning.operations import activated, bordered, combined, concatenated, reduced
 
 
@@ -26,8 +28,10 @@ def _two(extents: Sequence[int]) -> tuple[int, ...]:
 
 
 def _windows(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
-    _expect(layer, groups=1, depth_multiplier=1)
-    padding = layer.padding
+    _expect(layer, groups=1)
+    padding, (*pixels, _) = layer.padding, shape_of(x)
+    if (times := getattr(layer, "depth_multiplier", 1)) > 1:
+        x = plan.reshaped(plan.add("upsampling", [plan.reshaped(x, (-1, 1))], size=(1, times)), (*pixels, -1))
     if padding == "causal":
         x, padding = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)]), "valid"
     return plan.add(
@@ -56,8 +60,12 @@ def _pooling(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tenso
     )
 
 
-def _global(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    return reduced(plan, operator, inputs, range(1, len(shape_of(inputs))), keepdims=layer.keepdims)
+def _global(operator: PlannedOperator, plan: Builder, layer: Any, inputs: Tensor, mask: Tensor = None) -> Tensor:
+    pooled = partial(reduced, plan, operator, axis=range(1, len(shape_of(inputs))), keepdims=layer.keepdims)
+    if mask is None:
+        return pooled(inputs)
+    counted = plan.reshaped(all_of(plan, [mask], inputs.shape[1]), (-1, 1))
+    return pooled(inputs * counted) / pooled(counted)
 
 
 def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | None, ...] | None = None) -> Tensor:
@@ -91,22 +99,39 @@ def _batch_normalization(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Tensor = None, **settings: Any) -> Tensor:
     _expect(layer, _use_gate=False, _sliding_window=None, _attention_axes=(1,), _activity_regularizer=None)
-    causal = bool(settings.pop("use_causal_mask", False))
-    if settings.pop("return_attention_scores", False) or settings:
-        raise NoPlan(f"it is called with {min(settings, default='return_attention_scores')}")
+    if settings.get("return_attention_scores"):
+        raise NoPlan("it is called with return_attention_scores")
 
     def projected(dense: Any, x: Tensor) -> Tensor:
         return plan.add("pointwise", [x], [dense.kernel, dense.bias])
 
     pairs = (layer.query_dense, query), (layer.key_dense, value if key is None else key), (layer.value_dense, value)
+    query_mask, key_masks = get_keras_mask(query), _masks_of_keys(plan, settings)
+    for _, x in pairs:
+        set_keras_mask(x, None)  # as the layer does
+    sources = [projected(*pair) for pair in pairs]
+    if query_mask is not None or key_masks:
+        sources += [all_of(plan, [query_mask], query.shape[1]), all_of(plan, key_masks, value.shape[1])]
     heads = plan.add(
-        "attention", [projected(*pair) for pair in pairs], groups=layer.num_heads, causal=causal, rate=layer.dropout
+        "attention", sources, groups=layer.num_heads, causal=bool(settings.get("use_causal_mask")), rate=layer.dropout
     )
-    return plan.reshaped(projected(layer.output_dense, heads), layer.compute_output_shape(query.shape, value.shape)[1:])
+    result = plan.reshaped(
+        projected(layer.output_dense, heads), layer.compute_output_shape(query.shape, value.shape)[1:]
+    )
+    set_keras_mask(result, query_mask)
+    return result
+
+
+def _masks_of_keys(plan: Builder, settings: Mapping[str, Any]) -> list[Tensor]:
+    masks = [settings[name] for name in ("value_mask", "key_mask") if name in settings]
+    if (pairs := settings.get("attention_mask")) is None:
+        return masks
+    if not is_batch(pairs) or pairs.shape[1:-1] != (1,):
+        raise NoPlan("it is called with attention_mask: expected one of the shape [batch, 1, keys]")
+    return [*masks, plan.reshaped(pairs, (-1,))]
 
 
 def _embedding(plan: Builder, layer: Any, inputs: Any) -> Tensor:
-    _expect(layer, mask_zero=False)
     shape = shape_of(inputs) if is_batch(inputs) else tuple(np.shape(inputs))
     ids = inputs if is_batch(inputs) else plan.repeated(inputs, shape)
     rows = plan.add("embedding", [plan.reshaped(ids, (1, prod(shape)))], [layer.embeddings])
@@ -138,6 +163,8 @@ def _borders(sign: int, setting: str, plan: Builder, layer: Any, inputs: Tensor)
 
 def _merged(operator: PlannedOperator, plan: Builder, _: Any, inputs: Sequence[Tensor]) -> Tensor:
     """Add or multiply as Keras's merging layers do: a batch with fewer axes gets new ones after its first."""
+    if operator == "multiply" and any(get_keras_mask(x) is not None for x in inputs):
+        raise NoPlan("its input has a mask")
     rank = max(len(shape_of(x)) for x in inputs)
     return combined(plan, operator, [plan.reshaped(x, (1,) * (rank - len(shape_of(x))) + shape_of(x)) for x in inputs])
 
@@ -169,6 +196,7 @@ LAYERS: Final[Mapping[type, Callable[..., Tensor]]] = {
     layers.MultiHeadAttention: _attention,
     layers.Embedding: _embedding,
     layers.Activation: lambda plan, layer, inputs: activated(plan, inputs, layer.activation),
+    layers.PReLU: lambda _, layer, inputs: ops.relu(inputs) - ops.relu(-inputs) * layer.alpha,
     layers.Rescaling: lambda plan, layer, inputs: _rescaled(plan, inputs, layer.scale, layer.offset),
     layers.Normalization: _standardised,
     layers.Identity: lambda _, __, inputs: inputs,

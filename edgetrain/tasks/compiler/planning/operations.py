@@ -12,6 +12,7 @@ from edgetrain.contracts import PlannedOperator
 from edgetrain.contracts.plans import MOST_SOURCES
 from edgetrain.runtime.native.shapes import RANK_OF_IMAGE, image_of
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
+from edgetrain.tasks.compiler.planning.masks import nonzero
 
 #: The name of an activation in Keras and in plans -> that of its operation.
 CURVES: Final = {
@@ -61,8 +62,8 @@ def _subtract(plan: Builder, _: Any, x1: Any, x2: Any) -> Tensor:
 
 
 def _divide(plan: Builder, _: Any, x1: Any, x2: Any) -> Tensor:
-    if isinstance(x2, KerasTensor | Variable):
-        raise NoPlan("it divides by a computed value")
+    if isinstance(x2, KerasTensor):
+        return _pair(plan, "multiply", x1, plan.add("activation", [x2], activation="reciprocal"))
     return _pair(plan, "multiply", x1, 1 / np.asarray(x2, np.float64))
 
 
@@ -147,8 +148,12 @@ def _squeeze(plan: Builder, operation: Any, x: Tensor) -> Tensor:
     return plan.reshaped(x, np.squeeze(np.broadcast_to(0, shape_of(x)), tuple(_axes(x, operation.axis))).shape)
 
 
-def _cast(_: Builder, operation: Any, x: Tensor) -> Tensor:
-    if operation.dtype != "float32":
+def _not_equal(plan: Builder, _: Any, x1: Tensor, x2: Any) -> Tensor:
+    return nonzero(plan, x1 if isinstance(x2, int) and x2 == 0 else _subtract(plan, None, x1, x2))
+
+
+def _cast(plan: Builder, operation: Any, x: Tensor) -> Tensor:
+    if operation.dtype != "float32" and not plan.is_mask(x):
         raise NoPlan(f"it converts numbers to {operation.dtype}")
     return x
 
@@ -187,6 +192,8 @@ OPERATIONS: Final[Mapping[str, Callable[..., Tensor]]] = {
     "ExpandDims": _expand,
     "Squeeze": _squeeze,
     "Cast": _cast,
+    "NotEqual": _not_equal,
+    "LogicalOr": lambda plan, _, x1, x2: nonzero(plan, _pair(plan, "add", nonzero(plan, x1), nonzero(plan, x2))),
     **dict.fromkeys(("ReLU", "Relu", "LeakyRelu"), _relu),
     "Relu6": lambda plan, _, x: plan.add("relu", [x], cap=6.0),
     "Elu": _elu,

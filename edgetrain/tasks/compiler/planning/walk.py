@@ -10,6 +10,7 @@ from typing import Any
 from unittest.mock import patch
 
 from keras import Layer, Operation, Sequential, StatelessScope, tree
+from keras.src.backend import set_keras_mask
 from keras.src.models.functional import Functional, unpack_singleton
 
 from edgetrain.contracts import PlanStep, TaskSpec
@@ -20,6 +21,7 @@ from edgetrain.tasks.compiler.lowering import title_of
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, shape_of
 from edgetrain.tasks.compiler.planning.fusing import fused
 from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS, TRAINED
+from edgetrain.tasks.compiler.planning.masks import fill_in_masks
 from edgetrain.tasks.compiler.planning.operations import OPERATIONS
 
 
@@ -101,36 +103,45 @@ class _Walk:
             self._trainings.pop()
 
     def _called(self, layer: Any, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
-        kind = type(layer)
         if layer.activity_regularizer is not None:
             raise NoPlan("it has an activity_regularizer")
         if getattr(layer, "data_format", "channels_last") != "channels_last":
             raise NoPlan("it has data_format='channels_first'")
-        if kind.call is Sequential.call and layer._functional:
-            return self._called(layer._functional, args, kwargs)
-        if kind.call is Functional.call:
-            return self._graph(layer, (*args, *kwargs.values())[0])
         call = inspect.signature(layer.call).bind(*args, **kwargs)
+        mask = fill_in_masks(call)
+        results = self._results(layer, call)
+        if layer.supports_masking:
+            layer._set_mask_metadata(call.args[0], results, mask)
+        return results
+
+    def _results(self, layer: Any, call: inspect.BoundArguments) -> Any:
+        kind = type(layer)
+        graph = layer._functional if kind.call is Sequential.call else layer if kind.call is Functional.call else None
+        if graph is not None:
+            return self._graph(graph, call.args[0], call.arguments.get("mask"))
         training = call.arguments.get("training")
         training = self._trainings[-1] = self._trainings[-1] if training is None else training
         if kind in LAYERS:
             if isinstance(layer, TRAINED) and bool(training) != self._mode:
                 raise NoPlan(f"it is always called with training={training}")
             given = {name: value for name, value in call.arguments.items() if value is not None and name != "training"}
+            if "mask" in given and "mask" not in inspect.signature(LAYERS[kind]).parameters:
+                raise NoPlan("its input has a mask")
             return LAYERS[kind](self._plan, layer, **given)
         if kind.call.__module__.startswith("keras.") and kind not in CALLED and kind.call is not Sequential.call:
             raise NoPlan("the engine does not have this layer")
-        if any(mask is not None for mask in tree.flatten(layer.compute_mask(call.args[0], None))):
-            raise NoPlan("it computes a mask")
         if "training" in call.signature.parameters:
             call.arguments["training"] = training
         return layer.call(*call.args, **call.kwargs)
 
-    def _graph(self, model: Any, inputs: Any) -> Any:
+    def _graph(self, model: Any, inputs: Any, masks: Any) -> Any:
         """Call a functional model. If it has a list of inputs and gets a dictionary, the keys are their names."""
         if isinstance(inputs, dict) and not isinstance(model._inputs_struct, dict):
             inputs = [inputs[one.name] for one in model.inputs]
         fitted = [self._as_input(*pair) for pair in zip(tree.flatten(inputs), model.inputs, strict=True)]
+        for x, mask in zip(fitted, tree.flatten(masks), strict=False):
+            if mask is not None:
+                set_keras_mask(x, mask)
         return unpack_singleton(model._run_through_graph(fitted, operation_fn=self._in_graph))
 
     def _as_input(self, x: Tensor, wanted: Tensor) -> Tensor:

@@ -1,0 +1,38 @@
+"""Keras's masks of padding, passed from layer to layer as Keras does. In a plan a mask is a result with the numbers 0 and 1."""
+
+from functools import reduce
+from inspect import BoundArguments
+from typing import Any
+
+from keras import KerasTensor, tree
+from keras.src.backend import get_keras_mask
+
+from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
+
+
+def fill_in_masks(call: BoundArguments) -> Any:
+    """Set a call's missing arguments for masks to those of its tensors. Return the mask that the layer's result may inherit."""
+    tensors = {
+        name: value
+        for name, value in call.arguments.items()
+        if any(isinstance(part, KerasTensor) for part in tree.flatten(value))
+    }
+    for name, value in tensors.items():
+        argument = "mask" if len(tensors) == 1 else f"{name}_mask"
+        if argument in call.signature.parameters and call.arguments.get(argument) is None:
+            call.arguments[argument] = tree.map_structure(get_keras_mask, value)
+    given = call.arguments.get("mask")
+    return tree.map_structure(get_keras_mask, call.args[0]) if given is None else given
+
+
+def nonzero(plan: Builder, x: Tensor) -> Tensor:
+    """Return the mask of the numbers that are not 0."""
+    return x if plan.is_mask(x) else plan.add("activation", [x], activation="nonzero")
+
+
+def all_of(plan: Builder, masks: list[Tensor | None], steps: int) -> Tensor:
+    """Return the mask of the steps that no mask excludes."""
+    given = [mask for mask in masks if mask is not None]
+    if any(not is_batch(mask) or shape_of(mask) != (steps,) for mask in given):
+        raise NoPlan("its mask is not one number for each step of an example")
+    return reduce(lambda a, b: plan.add("multiply", [a, b]), given) if given else plan.repeated(1, (steps,))
