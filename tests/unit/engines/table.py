@@ -367,10 +367,81 @@ def detector(loss: str, *more: Callable[[], Any]) -> Entry:
     )
 
 
+#: Networks of plain layers that TensorFlow differentiates for LiteRT.
+PLAIN = {
+    # one-dimensional convolutions: with and without pooling and bias, odd, even and long kernels, and a remainder outside all windows
+    "series": lambda: row(
+        (21, 3),
+        layers.Conv1D(4, 5, padding="same", activation="relu"),
+        layers.MaxPooling1D(2),
+        layers.Conv1D(5, 4, padding="same"),
+        layers.ReLU(),
+        layers.AveragePooling1D(3),
+        layers.Conv1D(3, 2, use_bias=False, activation="relu"),
+        layers.Flatten(),
+        layers.Dense(CLASSES),
+    ),
+    "series-to-means": lambda: row(
+        (16, 1),
+        layers.Conv1D(3, 7, activation="relu"),
+        layers.Conv1D(4, 3, padding="same", activation="relu"),
+        layers.MaxPooling1D(3),
+        layers.GlobalAveragePooling1D(),
+        layers.Dense(5, activation="relu"),
+        layers.Dense(CLASSES),
+    ),
+    # so many channels that the windows are not extracted by a constant filter; one filter; one remaining position
+    "wide-series": lambda: row(
+        (4, 100),
+        layers.Conv1D(1, 3, activation="relu"),
+        layers.Conv1D(3, 2, activation="relu"),
+        layers.Flatten(),
+        layers.Dense(CLASSES),
+    ),
+    "series-pooled-first": lambda: row(
+        (12, 2),
+        layers.MaxPooling1D(2),
+        layers.ReLU(),
+        layers.Conv1D(3, 3),
+        layers.GlobalAveragePooling1D(),
+        layers.Dense(CLASSES),
+    ),
+    # average pooling: on the input, on a relu, with a remainder at the edge, and globally, without a Dense directly after it
+    "means": lambda: row(
+        (9, 10, 2),
+        layers.AveragePooling2D(2),
+        conv(3, 3),
+        layers.AveragePooling2D((2, 3)),
+        conv(4, 2),
+        layers.GlobalAveragePooling2D(),
+        layers.ReLU(),
+        layers.Dense(CLASSES),
+    ),
+    "rescaled-series": lambda: row(
+        (12, 2), layers.Rescaling(4.0, 0.5), layers.MaxPooling1D(2), layers.Flatten(), layers.Dense(CLASSES)
+    ),
+    "strided-series": lambda: row(
+        (17, 2),
+        layers.Conv1D(3, 5, strides=3, padding="same", activation="relu"),
+        layers.Conv1D(4, 3, strides=2, activation="relu"),
+        layers.Flatten(),
+        layers.Dense(CLASSES),
+    ),
+    # depthwise convolutions, with and without bias, first and later, as in MobileNets
+    "depthwise": lambda: row(
+        (7, 8, 3),
+        layers.DepthwiseConv2D(3, padding="same", activation="relu"),
+        conv(5, 1),
+        layers.DepthwiseConv2D((2, 3), use_bias=False),
+        layers.ReLU(),
+        layers.GlobalAveragePooling2D(),
+        layers.Dense(CLASSES),
+    ),
+}
 OF_NUMBERS = ("mean_squared_error", "mean_absolute_error", "huber")
 OF_FLAGS = ("binary_crossentropy", "hinge", "squared_hinge")
 PLANNED: dict[str, Entry] = {
-    **{name: Entry(build) for name, build in NETWORKS.items()},
+    **{name: Entry(build) for name, build in (NETWORKS | PLAIN).items()},
     **{
         name: Entry(TRAINED[name]) for name in ("pools", "normalised", "attention", "activations", "a model in a model")
     },

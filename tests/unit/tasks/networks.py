@@ -44,22 +44,22 @@ def residual() -> Any:
     b = layers.Add()([a, conv(4, 3, activation=None)(conv(3, 3)(a))])
     c = layers.ReLU()(b)
     d = layers.Add()([c, conv(4, 1)(c), b])
-    return Model(x, layers.Dense(CLASSES)(layers.GlobalAveragePooling2D()(d)))
+    return Model(x, layers.Dense(CLASSES)(layers.Flatten()(d)))
 
 
 def branches() -> Any:
-    """Return a small feature pyramid: the coarse level is upsampled, and combined with the fine level and the input."""
+    """Return a small feature pyramid: the coarse level is upsampled, and added to the fine level."""
     x = layers.Input((6, 8, 1))
     fine = conv(3, 3)(x)
     coarse = layers.UpSampling2D()(conv(4, 3, strides=2)(fine))
-    joined = layers.Concatenate()([fine, coarse, x])
+    joined = layers.Add()([conv(4, 1)(fine), coarse])
     return Model(x, layers.Dense(CLASSES)(layers.Flatten()(conv(2, 3)(joined))))
 
 
 def vectors_that_meet() -> Any:
     x = layers.Input((7,))
-    a, b = layers.Dense(5, activation="relu")(x), layers.Dense(5)(x)
-    joined = layers.Concatenate()([layers.Add()([a, b]), a, x])
+    a, b = layers.Dense(7, activation="relu")(x), layers.Dense(7)(x)
+    joined = layers.Add()([layers.Add()([a, b]), a, x])
     return Model(x, layers.Dense(CLASSES)(joined))
 
 
@@ -182,54 +182,6 @@ NETWORKS: dict[str, Any] = {
         layers.Flatten(),
         layers.Dense(CLASSES),
     ),
-    # one-dimensional convolutions: with and without pooling and bias, odd, even and long kernels, and a remainder outside all windows
-    "series": lambda: row(
-        (21, 3),
-        layers.Conv1D(4, 5, padding="same", activation="relu"),
-        layers.MaxPooling1D(2),
-        layers.Conv1D(5, 4, padding="same"),
-        layers.ReLU(),
-        layers.AveragePooling1D(3),
-        layers.Conv1D(3, 2, use_bias=False, activation="relu"),
-        layers.Flatten(),
-        layers.Dense(CLASSES),
-    ),
-    "series-to-means": lambda: row(
-        (16, 1),
-        layers.Conv1D(3, 7, activation="relu"),
-        layers.Conv1D(4, 3, padding="same", activation="relu"),
-        layers.MaxPooling1D(3),
-        layers.GlobalAveragePooling1D(),
-        layers.Dense(5, activation="relu"),
-        layers.Dense(CLASSES),
-    ),
-    # so many channels that the windows are not extracted by a constant filter; one filter; one remaining position
-    "wide-series": lambda: row(
-        (4, 100),
-        layers.Conv1D(1, 3, activation="relu"),
-        layers.Conv1D(3, 2, activation="relu"),
-        layers.Flatten(),
-        layers.Dense(CLASSES),
-    ),
-    "series-pooled-first": lambda: row(
-        (12, 2),
-        layers.MaxPooling1D(2),
-        layers.ReLU(),
-        layers.Conv1D(3, 3),
-        layers.GlobalAveragePooling1D(),
-        layers.Dense(CLASSES),
-    ),
-    # average pooling: on the input, on a relu, with a remainder at the edge, and globally, without a Dense directly after it
-    "means": lambda: row(
-        (9, 10, 2),
-        layers.AveragePooling2D(2),
-        conv(3, 3),
-        layers.AveragePooling2D((2, 3)),
-        conv(4, 2),
-        layers.GlobalAveragePooling2D(),
-        layers.ReLU(),
-        layers.Dense(CLASSES),
-    ),
     # rescaling before a first convolution, between layers, before other layers on the input, and of vectors
     "rescaled": lambda: row(
         (10, 8, 1),
@@ -244,9 +196,6 @@ NETWORKS: dict[str, Any] = {
         layers.Dense(5, activation="relu"),
         layers.Rescaling(3, 1),
         layers.Dense(CLASSES),
-    ),
-    "rescaled-series": lambda: row(
-        (12, 2), layers.Rescaling(4.0, 0.5), layers.MaxPooling1D(2), layers.Flatten(), layers.Dense(CLASSES)
     ),
     "rescaled-vectors": lambda: row((3, 4), layers.Rescaling(4.0), layers.Flatten(), layers.Dense(CLASSES)),
     # strides: odd and even sizes, both paddings, kernels larger and smaller than the stride, with pooling, first and later
@@ -267,34 +216,16 @@ NETWORKS: dict[str, Any] = {
         layers.Flatten(),
         layers.Dense(CLASSES),
     ),
-    "strided-series": lambda: row(
-        (17, 2),
-        layers.Conv1D(3, 5, strides=3, padding="same", activation="relu"),
-        layers.Conv1D(4, 3, strides=2, activation="relu"),
-        layers.Flatten(),
-        layers.Dense(CLASSES),
-    ),
-    # depthwise convolutions, with and without bias, first and later, as in MobileNets
-    "depthwise": lambda: row(
-        (7, 8, 3),
-        layers.DepthwiseConv2D(3, padding="same", activation="relu"),
-        conv(5, 1),
-        layers.DepthwiseConv2D((2, 3), use_bias=False),
-        layers.ReLU(),
-        layers.GlobalAveragePooling2D(),
-        layers.Dense(CLASSES),
-    ),
     "upsampled": lambda: row(
         (6, 8, 1),
         conv(3, 3, strides=2),
         layers.UpSampling2D(2),
         conv(2, 3),
         layers.UpSampling2D((1, 3)),
-        layers.Activation("sigmoid"),
         layers.Flatten(),
         layers.Dense(CLASSES),
     ),
-    # branches that are combined: by sum, by concatenation, for images and vectors, three at once, and with the input
+    # branches that are added: images and vectors, three at once, and with the input
     "residual": lambda: residual(),
     "branches-of-channels": lambda: branches(),
     "vectors-that-meet": lambda: vectors_that_meet(),

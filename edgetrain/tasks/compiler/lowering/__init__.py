@@ -1,4 +1,7 @@
-"""Convert a Keras model into training steps that LiteRT runs fast: one class for each kind of layer, forward and backward.
+"""Convert plain convolutional and dense networks into small programs for LiteRT: one class for each kind of layer, forward and backward.
+
+These are the layers of the built-in tasks, whose programs keep their bytes and which browsers train. Other models are differentiated by
+TensorFlow, which is about as fast in LiteRT.
 
 LiteRT passes a graph to XNNPACK; operators that XNNPACK does not support run ten times slower and split the graph. It supports no
 convolution and no fully connected layer with *computed* filters, and no comparisons, selections or one-hot encodings at all. So everything

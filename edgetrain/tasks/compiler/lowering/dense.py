@@ -121,20 +121,3 @@ class ReluBlock:
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
         """See `Block`."""
         return d * positive(self.saved), []
-
-
-@dataclass
-class SigmoidBlock:
-    """a = 1 / (1 + exp(-x)), for a sigmoid in a separate layer; da/dx = a (1 - a)."""
-
-    weight_names: tuple[str, ...] = ()
-    saved: Any = None
-
-    def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
-        self.saved = tf.sigmoid(x)
-        return self.saved
-
-    def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
-        return d * self.saved * (1.0 - self.saved), []

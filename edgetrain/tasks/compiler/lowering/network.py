@@ -2,23 +2,23 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import reduce
+from operator import add
 
 import tensorflow as tf
 
 from edgetrain.tasks.compiler.lowering.blocks import ImageShape
 from edgetrain.tasks.compiler.lowering.chain import Chain
 from edgetrain.tasks.compiler.lowering.losses import Loss
-from edgetrain.tasks.compiler.lowering.merge import Meeting
 from edgetrain.tasks.compiler.lowering.ops import Tensor
 from edgetrain.tasks.compiler.lowering.rows import INPUT
 
 
 @dataclass
 class Part:
-    """A lowered row. `sources` are the numbers of earlier parts, or INPUT; `chain` is applied to their joined outputs."""
+    """A lowered row. `sources` are the numbers of earlier parts, or INPUT; `chain` is applied to the sum of their outputs."""
 
     sources: tuple[int, ...]
-    meeting: Meeting | None
     chain: Chain
 
 
@@ -52,7 +52,7 @@ class Network:
         activations: list[Tensor] = []
         for part, own in zip(self.parts, self._shares(weights), strict=True):
             before = [x if source == INPUT else activations[source] for source in part.sources]
-            activations.append(part.chain.forward(part.meeting.forward(before) if part.meeting else before[0], own))
+            activations.append(part.chain.forward(reduce(add, before), own))
         return activations[-1]
 
     def backward(self, d: Tensor, weights: Sequence[Tensor]) -> list[Tensor]:
@@ -70,13 +70,8 @@ class Network:
             wanted = [source for source in part.sources if source != INPUT and learns[source]]
             before, own = part.chain.backward(due.pop(number), shares[number], need_input=bool(wanted))
             gradients.insert(0, own)
-            if not wanted:
-                continue
-            for source, gradient in zip(
-                part.sources, part.meeting.backward(before) if part.meeting else [before], strict=True
-            ):
-                if source in wanted:
-                    due[source] = due[source] + gradient if source in due else gradient
+            for source in wanted:
+                due[source] = due[source] + before if source in due else before
         return [gradient for group in gradients for gradient in group]
 
     def loss_and_gradients(

@@ -1,4 +1,4 @@
-"""Max-pooling, fused with a convolution or separate, and average-pooling. Equal maxima share the gradient evenly."""
+"""Max-pooling, fused with a convolution or separate. Equal maxima share the gradient evenly."""
 
 from dataclasses import dataclass, field
 
@@ -37,11 +37,7 @@ def pool_max(z: Tensor, shape: ImageShape, pool: Pool) -> tuple[Tensor, Tensor, 
 
 def pool_gradient(d: Tensor, mask: Tensor, share: Tensor, shape: ImageShape, pool: Pool) -> Tensor:
     """Return the gradient of the pooled activation, given that of the maxima."""
-    return _from_windows(mask * (tf.reshape(d, share.shape) * share), shape, pool)
-
-
-def _from_windows(d: Tensor, shape: ImageShape, pool: Pool) -> Tensor:
-    """Move windows' elements from axes 1 and 3 back into rows; the remainder outside the windows becomes zero."""
+    d = mask * (tf.reshape(d, share.shape) * share)
     out = pool.out(shape)
     d = tf.reshape(d, [out.height * pool.height, out.width * pool.width * shape.batch, shape.channels])
     return window(window(d, 0, 0, shape.height), 1, 0, shape.width * shape.batch)
@@ -65,30 +61,3 @@ class PoolBlock:
     def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
         """See `Block`."""
         return pool_gradient(d, self.saved["mask"], self.saved["share"], self.shape, self.pool), []
-
-
-@dataclass
-class AverageBlock:
-    """The mean over each window; its gradient is distributed evenly."""
-
-    shape: ImageShape
-    pool: Pool
-    weight_names: tuple[str, ...] = ()
-
-    def forward(self, x: Tensor, weights: list[Tensor]) -> Tensor:  # noqa: ARG002
-        """See `Block`."""
-        shape, pool, out = self.shape, self.pool, self.pool.out(self.shape)
-        x = window(window(x, 0, 0, out.height * pool.height), 1, 0, out.width * pool.width * shape.batch)
-        x = tf.reshape(x, [out.height, pool.height, out.width, pool.width, shape.batch * shape.channels])
-        return tf.reshape(tf.reduce_sum(x, [1, 3]) * self._share, out.rows)
-
-    def backward(self, d: Tensor, weights: list[Tensor], *, need_input: bool) -> tuple[Tensor | None, list[Tensor]]:  # noqa: ARG002
-        """See `Block`."""
-        pool, out = self.pool, self.pool.out(self.shape)
-        shares = tf.constant(self._share, shape=[1, pool.height, 1, pool.width, 1])
-        d = tf.reshape(d, [out.height, 1, out.width, 1, out.batch * out.channels])
-        return _from_windows(d * shares, self.shape, pool), []
-
-    @property
-    def _share(self) -> float:
-        return 1 / (self.pool.height * self.pool.width)

@@ -16,7 +16,6 @@ EXTRAS: Final = (
     "kernel_regularizer",
     "bias_regularizer",
     "activity_regularizer",
-    "depthwise_regularizer",
 )
 
 
@@ -32,7 +31,6 @@ def require(layer: Any, holds: bool, otherwise: str) -> None:
 
 def check_common(layer: Any) -> None:
     """Refuse settings that no block supports, for any type of layer."""
-    require(layer, hasattr(layer, "dtype_policy"), "it is an operation: expected a layer")
     for name in EXTRAS:
         require(layer, getattr(layer, name, None) is None, f"{name}: expected none")
     require(layer, layer.dtype_policy.name == "float32", f"dtype {layer.dtype_policy.name}: expected float32")
@@ -80,9 +78,9 @@ def pool_of(layer: Any) -> Pool:
 
 
 def extents(sizes: Sequence[int]) -> tuple[int, int]:
-    """Return height and width; for a layer over series, which has only a width, the height is 1."""
-    *heights, width = (int(extent) for extent in sizes)
-    return (heights[0] if heights else 1), width
+    """Return height and width."""
+    height, width = map(int, sizes)
+    return height, width
 
 
 def is_relu(layer: Any) -> bool:

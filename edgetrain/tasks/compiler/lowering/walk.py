@@ -16,16 +16,12 @@ from edgetrain.tasks.compiler.lowering.dense import (
     FlattenDenseBlock,
     FlattenInputBlock,
     ReluBlock,
-    SigmoidBlock,
 )
-from edgetrain.tasks.compiler.lowering.depthwise import DepthwiseBlock
 from edgetrain.tasks.compiler.lowering.losses import FAST_LOSSES, TARGETS, CentreLoss
-from edgetrain.tasks.compiler.lowering.merge import ConcatMeeting, Meeting, SumMeeting
 from edgetrain.tasks.compiler.lowering.network import Network, Part
-from edgetrain.tasks.compiler.lowering.pooling import AverageBlock, Pool, PoolBlock
+from edgetrain.tasks.compiler.lowering.pooling import Pool, PoolBlock
 from edgetrain.tasks.compiler.lowering.rescaling import RescaleBlock
 from edgetrain.tasks.compiler.lowering.rows import INPUT, NoFastForm, Row, layers_in_order, refused, rows_of
-from edgetrain.tasks.compiler.lowering.series import SeriesBlock, SeriesConvBlock
 from edgetrain.tasks.compiler.lowering.settings import (
     check_common,
     check_kernel,
@@ -41,12 +37,8 @@ from edgetrain.tasks.compiler.lowering.strided import StridedConvBlock
 from edgetrain.tasks.compiler.lowering.upsampling import UpsampleBlock
 from edgetrain.tasks.compiler.lowering.winograd import WinogradConvBlock, is_worth_it
 
-SUPPORTED: Final = (
-    "Dense, Conv1D and Conv2D (same or valid), DepthwiseConv2D (stride 1), MaxPooling and AveragePooling 1D and 2D (windows that do not "
-    "overlap), GlobalAveragePooling 1D and 2D, UpSampling2D (nearest), Add, Concatenate, Flatten, ReLU, sigmoid, Rescaling (by one number)"
-)
-MAX_POOLS: Final = (layers.MaxPooling1D, layers.MaxPooling2D)
-RANK_OF_SERIES, RANK_OF_IMAGE = 2, 3
+SUPPORTED: Final = "Dense, Conv2D, MaxPooling2D, UpSampling2D, Add, Flatten, ReLU, Rescaling"
+RANK_OF_IMAGE: Final = 3
 #: A first convolution cuts out windows by a constant filter of (window's elements)^2 numbers; with more elements than this it is
 #: lowered like any other.
 MOST_TAPS: Final = 256
@@ -66,9 +58,9 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
     begin, parts, ends = _seen_first(shape, batch), list[Part](), list[Seen]()
     for row in rows:
         before = [begin if source == INPUT else ends[source] for source in row.sources]
-        meeting, seen = (None, before[0]) if row.meeting is None else _meeting(row, before)
-        walk = _Walk(row.layers, seen, batch, series=len(shape) == RANK_OF_SERIES, is_last=row is rows[-1])
-        parts.append(Part(row.sources, meeting, Chain(walk.blocks())))
+        seen = before[0] if row.meeting is None else _sum(row, before)
+        walk = _Walk(row.layers, seen, batch, is_last=row is rows[-1])
+        parts.append(Part(row.sources, Chain(walk.blocks())))
         ends.append(walk.seen)
     last, image = parts[-1].chain.blocks[-1:], ends[-1].image
     if loss in TARGETS:
@@ -84,7 +76,7 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
 
 @dataclass(frozen=True)
 class Seen:
-    """The input of the next layer: an image (a series has height 1), or a vector for each example; if it is neither, it has another rank.
+    """The input of the next layer: an image, or a vector for each example; if it is neither, it has another rank.
 
     `pixel`: the vector was one pixel of an image. `raw`: it has the layout of the input, whatever its values, and not that of rows.
     """
@@ -96,37 +88,29 @@ class Seen:
 
 
 def _seen_first(shape: tuple[int, ...], batch: int) -> Seen:
-    if len(shape) not in (RANK_OF_SERIES, RANK_OF_IMAGE):
+    if len(shape) != RANK_OF_IMAGE:
         return Seen(None, flat=len(shape) == 1, raw=True)
-    height, width, channels = shape if len(shape) == RANK_OF_IMAGE else (1, *shape)
+    height, width, channels = shape
     return Seen(ImageShape(height, width, channels, batch), flat=False, raw=True)
 
 
-def _meeting(row: Row, before: Sequence[Seen]) -> tuple[Meeting, Seen]:
-    """Return the block that joins the rows before this one, and the input of the next layer."""
+def _sum(row: Row, before: Sequence[Seen]) -> Seen:
+    """Return the input of a row that begins with the sum of others."""
     layer, first = row.meeting, before[0]
+    require(layer, type(layer) is layers.Add, f"expected one of {SUPPORTED}")
     check_common(layer)
-    if first.image is None and not first.flat:
-        raise refused(layer, "only images, series and vectors are joined")
-    if type(layer) is layers.Add:
-        same = len({block.image for block in before}) == 1 and len(set(row.widths)) == 1
-        require(layer, same, "what it adds has different shapes")
-        return SumMeeting(len(before)), replace(first, pixel=False)
-    if type(layer) is not layers.Concatenate:
-        raise refused(layer, f"expected one of {SUPPORTED}")
-    last = len(layer.output.shape) - 1
-    require(layer, layer.axis in (-1, last), f"axis {layer.axis}: expected the last one")
-    image = first.image and replace(first.image, channels=sum(row.widths))
-    return ConcatMeeting(row.widths), Seen(image, first.flat)
+    require(layer, first.image is not None or first.flat, "only images and vectors are added")
+    same = len({block.image for block in before}) == 1 and len(set(row.widths)) == 1
+    require(layer, same, "what it adds has different shapes")
+    return replace(first, pixel=False)
 
 
 class _Walk:
     """Visits the layers from first to last, and combines a layer with a relu and a pool that follow it."""
 
-    def __init__(self, row: Sequence[Any], seen: Seen, batch: int, *, series: bool, is_last: bool) -> None:
+    def __init__(self, row: Sequence[Any], seen: Seen, batch: int, *, is_last: bool) -> None:
         self.layers = row
         self.batch = batch
-        self.series = series
         self.is_last = is_last
         self.result: list[Block] = []
         self.image, self.flat, self.pixel, self.raw = seen.image, seen.flat, seen.pixel, seen.raw
@@ -139,20 +123,13 @@ class _Walk:
 
     def blocks(self) -> list[Block]:
         rules: dict[Any, Callable[[Any], Block | None]] = {
-            layers.Conv1D: self._conv,
             layers.Conv2D: self._conv,
-            layers.MaxPooling1D: self._pool,
             layers.MaxPooling2D: self._pool,
-            layers.AveragePooling1D: self._pool,
-            layers.AveragePooling2D: self._pool,
-            layers.GlobalAveragePooling1D: self._global_average,
-            layers.GlobalAveragePooling2D: self._global_average,
             layers.Flatten: self._flatten,
             layers.Dense: self._dense,
             layers.ReLU: self._relu,
             layers.Activation: self._relu,
             layers.Rescaling: self._rescale,
-            layers.DepthwiseConv2D: self._depthwise,
             layers.UpSampling2D: self._upsample,
         }
         while self.position < len(self.layers):
@@ -183,8 +160,6 @@ class _Walk:
         first = self._at_input() and (plain or pool is None) and taps_of(kernel, pool) <= MOST_TAPS
         if not first:
             self._rows(image)
-        elif self.series:
-            self.result.append(SeriesBlock())
         self.image = pool.out(kernel.out) if pool else kernel.out
         block: ConvBlock
         if first:
@@ -195,18 +170,7 @@ class _Walk:
             block = ConvBlock(weight_names(layer), kernel, pool, relu)
         else:
             block = StridedConvBlock(weight_names(layer), kernel, pool, relu, strides=strides)
-        return SeriesConvBlock(block) if self.series else block
-
-    def _depthwise(self, layer: Any) -> Block:
-        image = self._needs_image(layer, "a convolution")
-        check_kernel(layer)
-        require(layer, set(layer.strides) == {1}, f"strides {tuple(layer.strides)}: expected 1")
-        require(layer, layer.depth_multiplier == 1, f"depth multiplier {layer.depth_multiplier}: expected 1")
-        relu = self._activation(layer)
-        self._rows(image)
-        kernel = kernel_of(layer, image, image.channels)
-        self.image = kernel.out
-        return DepthwiseBlock(weight_names(layer), kernel, relu)
+        return block
 
     def _upsample(self, layer: Any) -> Block:
         image = self._needs_image(layer, "upsampling")
@@ -221,17 +185,7 @@ class _Walk:
         self._rows(image)
         pool = pool_of(layer)
         self.image = pool.out(image)
-        return (PoolBlock if type(layer) in MAX_POOLS else AverageBlock)(image, pool)
-
-    def _global_average(self, layer: Any) -> Block | None:
-        """Pool over one window as large as the image, and flatten the remaining pixel."""
-        image = self._needs_image(layer, "pooling")
-        require(layer, not layer.keepdims, "keepdims: expected False")
-        self._rows(image)
-        pool = Pool(image.height, image.width)
-        self.result.append(AverageBlock(image, pool))
-        self.image = pool.out(image)
-        return self._flatten(layer)
+        return PoolBlock(image, pool)
 
     def _flatten(self, layer: Any) -> Block | None:  # noqa: ARG002 (rules have one signature)
         image, self.image = self.image, None
@@ -249,17 +203,16 @@ class _Walk:
 
     def _dense(self, layer: Any) -> DenseBlock:
         if not self.flat:
-            raise refused(layer, "it is applied to each place of an image or a series: expected a Flatten before it")
+            raise refused(layer, "it is applied to each place of an image: expected a Flatten before it")
         block = DenseBlock(weight_names(layer), self._activation(layer), self.pixel)
         self.pixel = False
         return block
 
     def _relu(self, layer: Any) -> Block:
-        is_sigmoid = type(layer) is layers.Activation and layer.activation is activations.sigmoid
-        require(layer, is_sigmoid or is_relu(layer), "expected a plain relu or a sigmoid")
+        require(layer, is_relu(layer), "expected a plain relu")
         if self.image is not None:
             self._rows(self.image)
-        return SigmoidBlock() if is_sigmoid else ReluBlock()
+        return ReluBlock()
 
     def _rescale(self, layer: Any) -> Block:
         numbers = (layer.scale, layer.offset)
@@ -277,17 +230,14 @@ class _Walk:
         return self.raw and all(isinstance(block, RescaleBlock) for block in self.result)
 
     def _needs_image(self, layer: Any, what: str) -> ImageShape:
-        """Return the layer's input if it is an image or a series; otherwise raise an error that begins with `what`."""
+        """Return the layer's input if it is an image; otherwise raise an error that begins with `what`."""
         if self.image is None:
-            raise refused(
-                layer, f"{what} needs an image [height, width, channels] or a series [length, channels] before it"
-            )
+            raise refused(layer, f"{what} needs an image [height, width, channels] before it")
         return self.image
 
     def _rows(self, image: ImageShape) -> None:
         """Ensure that the next block gets images as rows."""
         if self._at_input():
-            self.result.extend([SeriesBlock()] if self.series else [])
             self.result.append(RowsBlock(image))
 
     def _take(self) -> Any:
@@ -301,7 +251,7 @@ class _Walk:
         return has_relu
 
     def _take_pool(self) -> Pool | None:
-        if self.position == len(self.layers) or type(self.layers[self.position]) not in MAX_POOLS:
+        if self.position == len(self.layers) or type(self.layers[self.position]) is not layers.MaxPooling2D:
             return None
         layer = self._take()
         check_common(layer)

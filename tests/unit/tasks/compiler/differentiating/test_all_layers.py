@@ -4,6 +4,7 @@ import keras
 
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED
 from edgetrain.tasks.compiler.differentiating.settings import layers_within
+from tests.unit.engines.table import PLAIN
 from tests.unit.tasks.compiler.differentiating.layer_table import RANDOM, TRAINED
 from tests.unit.tasks.networks import NETWORKS
 
@@ -15,6 +16,6 @@ NO_LAYERS_OF_MODELS = {
 
 def test_every_layer_of_keras_has_its_place():
     there = {member.__name__ for member in vars(keras.layers).values() if isinstance(member, type)}
-    models = [build() for build in (*TRAINED.values(), *RANDOM.values(), *NETWORKS.values())]
+    models = [build() for build in (*TRAINED.values(), *RANDOM.values(), *NETWORKS.values(), *PLAIN.values())]
     trained = {type(layer).__name__ for model in models for layer in layers_within(model)}
     assert there - trained == REFUSED.keys() | NO_LAYERS_OF_MODELS

@@ -10,7 +10,7 @@ from tests.unit.tasks.networks import NETWORKS, exported, exported_of, partition
 
 
 @pytest.mark.parametrize("signature", [signatures.TRAIN, signatures.INFER])
-@pytest.mark.parametrize("network", ["digits-cnn", "digits-mlp", "valid-without-bias", "series", "means"])
+@pytest.mark.parametrize("network", ["digits-cnn", "digits-mlp", "valid-without-bias", "strided", "residual"])
 def test_train_and_infer_are_one_partition(network, signature):
     assert partitions(exported(network).only(signature)) == (1, set())
 
