@@ -83,6 +83,7 @@ def depthwise() -> Any:
         layers.SeparableConv2D(3, 3, strides=2, activation="silu"),
         layers.SeparableConv2D(2, 2, dilation_rate=2, padding="same", use_bias=False),
         layers.SeparableConv2D(2, 2, depth_multiplier=3),
+        layers.Conv2D(38, (2, 1), groups=19),
     )
 
 

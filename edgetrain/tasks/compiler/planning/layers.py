@@ -28,9 +28,11 @@ def _two(extents: Sequence[int]) -> tuple[int, ...]:
 
 
 def _windows(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
-    _expect(layer, groups=1)
-    padding, (*pixels, _) = layer.padding, shape_of(x)
-    if (times := getattr(layer, "depth_multiplier", 1)) > 1:
+    padding, (*pixels, channels) = layer.padding, shape_of(x)
+    if getattr(layer, "groups", 1) > 1:
+        _expect(layer, groups=channels)
+        operator = "depthwise"
+    if operator == "depthwise" and (times := prod(kernel.shape[-2:]) // channels) > 1:
         x = plan.reshaped(plan.add("upsampling", [plan.reshaped(x, (-1, 1))], size=(1, times)), (*pixels, -1))
     if padding == "causal":
         x, padding = bordered(plan, x, [(layer.dilation_rate[0] * (layer.kernel_size[0] - 1), 0)]), "valid"

@@ -128,7 +128,7 @@ class _Walk:
             if "mask" in given and "mask" not in inspect.signature(LAYERS[kind]).parameters:
                 raise NoPlan("its input has a mask")
             return LAYERS[kind](self._plan, layer, **given)
-        if kind.call.__module__.startswith("keras.") and kind not in CALLED and kind.call is not Sequential.call:
+        if kind.call.__module__.startswith("keras.src.layers.") and kind not in CALLED:
             raise NoPlan("the engine does not have this layer")
         if "training" in call.signature.parameters:
             call.arguments["training"] = training
