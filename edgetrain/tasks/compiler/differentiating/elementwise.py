@@ -45,6 +45,12 @@ def _selu(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  
     return [SELU_SCALE * tf.maximum(x, 0.0) + SELU_BOTTOM * (tf.exp(tf.minimum(x, 0.0)) - 1.0)]
 
 
+def _softplus(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
+    """Compute a softplus that stays finite. The converter's log(1 + exp(x)) overflows above 88."""
+    (x,) = inputs
+    return [tf.maximum(x, 0.0) + tf.math.log(1.0 + tf.exp(-tf.abs(x)))]
+
+
 def _softsign(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:  # noqa: ARG001
     (x,) = inputs
     return [x / (1.0 + tf.abs(x))]
@@ -73,6 +79,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "Relu": _relu,
     "ReluGrad": _relu_gradient,
     "Selu": _selu,
+    "Softplus": _softplus,
     "Softsign": _softsign,
     "Relu6Grad": _gradient(lambda _, result: positive(result) * positive(6.0 - result)),
     "LeakyReluGrad": _gradient(_slope_of_leaky_relu),
