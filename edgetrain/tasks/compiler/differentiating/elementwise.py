@@ -84,7 +84,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "Relu6Grad": _gradient(lambda _, result: positive(result) * positive(6.0 - result)),
     "LeakyReluGrad": _gradient(_slope_of_leaky_relu),
     "EluGrad": _gradient(lambda _, result: tf.minimum(result, 0.0) + 1.0),
-    "SeluGrad": _gradient(lambda _, result: tf.where(result > 0, SELU_SCALE, result + SELU_BOTTOM)),
+    "SeluGrad": _gradient(lambda _, result: tf.where(result >= 0, SELU_SCALE, result + SELU_BOTTOM)),
     "SoftplusGrad": _gradient(lambda _, x: tf.sigmoid(x)),
     "SoftsignGrad": _gradient(lambda _, x: 1.0 / tf.square(1.0 + tf.abs(x))),
     "Erf": _erf,
