@@ -62,7 +62,9 @@ def check(engine, case: Case) -> None:
         loss = pytest.approx(float(batch["loss"]), rel=1e-5, abs=1e-6)
         assert engine.gradients(x, y, RATE, np.random.default_rng(SEED)) == loss, where
         for i, name in enumerate(case.weights):
-            _compare(engine.gradient(i).copy(), batch[name], f"{where}: gradient of {name}")
+            found, what = engine.gradient(i).copy(), f"{where}: gradient of {name}"
+            np.testing.assert_allclose(found, batch[name], rtol=2e-4, atol=2e-6, err_msg=what)
+            _compare(found, batch[name], what)
         assert engine.step(batch_of(x, y), RATE, np.random.default_rng(SEED)) == loss, where
         for i, (name, before) in enumerate(case.weights.items()):
             _compare(engine.weight(i) - before, -batch[name], f"{where}: step of {name}", before)
@@ -70,6 +72,5 @@ def check(engine, case: Case) -> None:
 
 def _compare(found, wanted, what, weight=0.0):
     """Allow for other orders of summation, and for the rounding of a `weight` to which the values were added."""
-    np.testing.assert_allclose(weight + found, weight + wanted, rtol=2e-4, atol=2e-6, err_msg=what)
     allowed = 2e-5 * np.linalg.norm(wanted) + 1e-7 + 2**-23 * np.linalg.norm(weight)
     assert np.linalg.norm(found - wanted) <= allowed, what
