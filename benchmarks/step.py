@@ -23,7 +23,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.networks import DENSE, NOT_TUNED, TUNED
+from benchmarks.networks import DENSE, OTHERS, TUNED
 from benchmarks.peers import PEERS, ROOT, python_of
 from benchmarks.step_figures import first_step_summary, network_row, settings_rows, shares_of_peak
 from benchmarks.step_methods import LSTM, SIZES
@@ -32,7 +32,7 @@ from benchmarks.step_report import show
 from benchmarks.tables import add_write_option
 
 KINDS: Final = ("program", "tensorflow")
-GROUPS: Final = {"tuned": tuple(TUNED), "not-tuned": tuple(NOT_TUNED)}
+GROUPS: Final = {"tuned": tuple(TUNED), "others": tuple(OTHERS)}
 
 
 def child(*arguments: str) -> dict[str, Any]:
@@ -85,7 +85,7 @@ def read_arguments(given: Sequence[str] | None = None) -> argparse.Namespace:
         "--networks",
         nargs="+",
         default=[],
-        choices=(*GROUPS, *TUNED, *NOT_TUNED),
+        choices=(*GROUPS, *TUNED, *OTHERS),
         metavar="NAME",
         help="measure these groups or files of benchmarks/networks: %(choices)s",
     )
@@ -102,7 +102,7 @@ def read_arguments(given: Sequence[str] | None = None) -> argparse.Namespace:
     if not (arguments.sizes or arguments.networks or arguments.settings):
         arguments.sizes, arguments.networks, arguments.settings = list(SIZES), list(GROUPS), True
     chosen = {name for entry in arguments.networks for name in GROUPS.get(entry, (entry,))}
-    arguments.networks = [name for name in (*TUNED, *NOT_TUNED) if name in chosen]
+    arguments.networks = [name for name in (*TUNED, *OTHERS) if name in chosen]
     return arguments
 
 

@@ -4,7 +4,7 @@ import statistics
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from benchmarks.networks import NOT_TUNED, TUNED
+from benchmarks.networks import OTHERS, TUNED
 from benchmarks.step_methods import EXAMPLES, LSTM, SIZES
 from benchmarks.step_settings import BASELINE, VARIANTS
 from benchmarks.step_turns import TORCH
@@ -12,7 +12,7 @@ from benchmarks.step_turns import TORCH
 #: Targets (the ratio to TensorFlow's time).
 AIMS: Final = dict.fromkeys(SIZES, 0.45)
 #: Targets (the ratio to the faster peer's processor time).
-PEER_AIMS: Final = {**dict.fromkeys(SIZES, 0.6), **TUNED, **NOT_TUNED}
+PEER_AIMS: Final = {**dict.fromkeys(SIZES, 0.6), **TUNED, **OTHERS}
 PEERS: Final = ("tensorflow", "torch")
 #: Client -> its seconds in each round.
 Times = Mapping[str, Sequence[float]]
@@ -30,7 +30,7 @@ def network_row(name: str, built: Mapping[str, Any], compared: Mapping[str, Any]
     faster = min(PEERS, key=lambda peer: statistics.median(cpu[peer]))
     row = {
         "size": name,
-        "group": "LEAF" if name in (*SIZES, LSTM) else "tuned for" if name in TUNED else "not tuned for",
+        "group": "LEAF" if name in (*SIZES, LSTM) else "tuned for" if name in TUNED else "others",
         "parameters": compared["parameters"],
         **built,
         "multiply_adds": EXAMPLES * compared["multiply_adds"],

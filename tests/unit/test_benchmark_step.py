@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from benchmarks import step, step_methods, step_report
-from benchmarks.networks import DENSE, NOT_TUNED, TUNED
+from benchmarks.networks import DENSE, OTHERS, TUNED
 from benchmarks.step_figures import network_row, settings_rows, shares_of_peak
 from benchmarks.step_settings import VARIANTS
 from benchmarks.step_turns import alternately, torch_turns
@@ -31,13 +31,13 @@ def compared(tensorflow=4.0, *, has_program=True):
 
 def test_every_file_is_a_network_of_one_group():
     files = sorted(path.stem for path in step_methods.NETWORKS.glob("[!_]*.py"))
-    assert files == sorted([*TUNED, *NOT_TUNED, DENSE])
+    assert files == sorted([*TUNED, *OTHERS, DENSE])
 
 
 @pytest.mark.parametrize(
     ("given", "sizes", "networks", "settings"),
     [
-        ("", [*step_methods.SIZES], [*TUNED, *NOT_TUNED], True),
+        ("", [*step_methods.SIZES], [*TUNED, *OTHERS], True),
         ("--sizes lstm", ["lstm"], [], False),
         ("--networks vit tuned resnet8", [], [*TUNED, "vit"], False),
         ("--settings", [], [], True),
@@ -79,7 +79,7 @@ def test_the_page_gets_measured_and_refused_networks_and_the_settings(tmp_path, 
     assert pages.standing(page, "step_networks").splitlines()[2:6] == [
         "| *tuned for* |  |  |  |  |  |  |  |  |",
         "| `resnet8` | 1,234 | 1,000 | 4,000 | 2,000 | 0.50 | <= 0.5 | C | 25% |",
-        "| *not tuned for* |  |  |  |  |  |  |  |  |",
+        "| *others* |  |  |  |  |  |  |  |  |",
         "| `vit` | 1,234 | refused | 4,000 | 2,000 |  | <= 0.6 | layer a/b is unknown |  |",
     ]
     assert "| DP-SGD | 20.0 | 2.00 | <= 3 | C |" in pages.standing(page, "step_settings")
