@@ -58,7 +58,7 @@ def _weights(step, rng: Random, source: Image):
     window = rng.choice(([3, 3], [5, 5], [rng.randint(1, 4), rng.randint(1, 7)], [rng.randint(1, 4)]))
     shapes = {
         "convolution": [[*window, channels, units], [units]],
-        "depthwise": [[*window, channels, 1], [channels]],
+        "depthwise": [[*window, *rng.choice(([channels, 1], [channels // 2, 2]))], [channels]],
         "dense": [[source.size, units], [units]],
         "pointwise": [[channels, units], [units]],
         "embedding": [[rng.choice(EXTENTS), units]],
@@ -94,6 +94,10 @@ def grown(rng: Random):
         if "relu" in kind.settings:
             names = [name for name in names if name not in (("activation",) if "relu" in names else ("leak", "cap"))]
         step |= {name: setting(name, rng, source) for name in names}
+        if operator == "attention" and rng.random() < 0.5:  # masks for its queries and keys
+            for number in step["sources"][:2]:
+                add({"operator": "crop", "sources": [number], "shape": [1, images[number].width, 1]})
+                step["sources"].append(len(images) - 1)
         shapes = _weights(step, rng, source)
         step["penalties"] = [[0.1, 0.1]] * rng.choice((0, 0, len(shapes)))
         with suppress(Misfit, ValidationError):
