@@ -19,6 +19,7 @@ from edgetrain.sdk.data import store_index, store_part
 from edgetrain.sdk.federation import Federation
 from edgetrain.sdk.simulation.clients import PATIENCE_SECONDS, PROGRAMS, SharedStores
 from edgetrain.stores.base import Written
+from edgetrain.support.pieces import Body
 
 #: Factor of scaled updates. They point away from what the client has learned.
 SCALE: Final = -10.0
@@ -79,11 +80,12 @@ class _FaultyStore:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._store, name)
 
-    def put_once(self, key: str, body: bytes, **options: str) -> Written:
+    def put_once(self, key: str, file: Body, **options: str) -> Written:
         """Store the faulty update. It stays within `max_abs_delta`, because the aggregator would refuse it otherwise."""
+        body = bytes(file)
         begin = 8 + int.from_bytes(body[:8], "little")  # a safetensors file: its header's size, the header, the numbers
         update = np.frombuffer(body, "<f4", offset=begin)
         sent = self._fault(update, np.random.default_rng(zlib.crc32(key.encode())))
         sent = sent.clip(-DEFAULT_MAX_ABS_DELTA, DEFAULT_MAX_ABS_DELTA).astype("<f4")
-        written: Written = self._store.put_once(key, bytes(body[:begin]) + sent.tobytes(), **options)
+        written: Written = self._store.put_once(key, body[:begin] + sent.tobytes(), **options)
         return written

@@ -61,6 +61,11 @@ KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 JOB_FEATURES_BYTES: Final = 1024 * 1024 * MIB  # a training job may use its disk
 
+# EvaluateModel keeps a test set of up to this size from round to round.
+KEPT_TEST_BYTES: Final = 128 * MIB
+# An update of up to this size is stored while the next client trains.
+OVERLAPPED_UPDATE_BYTES: Final = 32 * MIB
+
 # A detector's data: objects in one picture, and the scaled pictures of one client and of the test and the validation set.
 PICTURE_OBJECTS: Final = 256
 CLIENT_PICTURES_BYTES: Final = 600 * MIB

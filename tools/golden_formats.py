@@ -105,6 +105,6 @@ def int8_cases() -> list[dict[str, Any]]:
     cases = []
     for statistics in ((), ("mean",)):
         spec = SPEC.model_copy(update={"statistics": statistics})
-        body = Int8().encode(delta, spec, Assignment(terms, "browser-0f", "ab" * 32), 37)
+        body = bytes(Int8().encode(delta, spec, Assignment(terms, "browser-0f", "ab" * 32), 37))
         cases.append({"statistics": list(statistics), "tensors": tensors, "expected": base64.b64encode(body).decode()})
     return cases

@@ -249,7 +249,7 @@ class Trainer:
                 ) from error
             check_named(spec, ticket)
             self._held = wanted, self._load(body, spec)
-        base = weights.decode(self._files.read(ticket.weights))
+        base = weights.views(self._files.read(ticket.weights))
         code = b"" if ticket.strategy is None else self._files.read(ticket.strategy)
         self._files.sweep(filter(None, (ticket.program, ticket.spec, ticket.weights, ticket.strategy)))
         return self._held[1], base, code

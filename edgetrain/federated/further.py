@@ -19,4 +19,4 @@ def without_further(model: Tensors) -> dict[str, npt.NDArray[np.float32]]:
 def first_global_model(body: bytes, exchanged: TaskSpec) -> bytes:
     """Return the file with which a run begins: `body`, a model's weights, and zeros for the further tensors in `exchanged`."""
     zeros = {tensor.name: np.zeros(tensor.shape, np.float32) for tensor in exchanged.weights if FURTHER in tensor.name}
-    return weights.encode(weights.decode(body) | zeros) if zeros else body
+    return weights.encode(weights.views(body) | zeros) if zeros else body

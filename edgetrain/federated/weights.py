@@ -10,10 +10,23 @@ import numpy.typing as npt
 import safetensors.numpy
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.federated.headers import BYTES_OF, LENGTH_BYTES, METADATA, SAFETENSORS_NAME, ByteSource, Header
+from edgetrain.errors import DataInvalid, UpdateRefused
+from edgetrain.federated.headers import (
+    BYTES_OF,
+    LENGTH_BYTES,
+    METADATA,
+    SAFETENSORS_NAME,
+    ByteSource,
+    Header,
+    MemorySource,
+    read_header,
+)
+from edgetrain.support.pieces import Pieces
 
 #: Parameters read at once: 8 MiB float32, 16 MiB int64. Smaller reads need more requests, which cost more processor time than the sums.
 CHUNK: Final = 1 << 21
+#: NumPy's types by their names in a file.
+DTYPES: Final = {short: np.dtype(name).newbyteorder("<") for name, short in SAFETENSORS_NAME.items()}
 
 # --- writing -----------------------------------------------------------------------------------------------
 
@@ -32,12 +45,17 @@ def header_bytes(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None
     return len(text).to_bytes(LENGTH_BYTES, "little") + text
 
 
-def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:
-    """Return a safetensors file that holds `tensors` in their own order."""
+def pieces(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> Pieces:
+    """Return a safetensors file that holds `tensors` in their own order. It shares their memory."""
     arrays = {name: np.asarray(array, order="C") for name, array in tensors.items()}
     specs = [TensorSpec(name=n, shape=a.shape, dtype=a.dtype.name) for n, a in arrays.items()]
     little = (array.astype(array.dtype.newbyteorder("<"), copy=False) for array in arrays.values())
-    return b"".join([header_bytes(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)])
+    return Pieces([header_bytes(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)])
+
+
+def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:
+    """Return the file of `pieces` as bytes."""
+    return bytes(pieces(tensors, metadata))
 
 
 def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:
@@ -45,6 +63,26 @@ def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:
     tensors = safetensors.numpy.load(body)  # its order varies from call to call
     end = LENGTH_BYTES + int.from_bytes(body[:LENGTH_BYTES], "little")
     return {name: tensors[name] for name in json.loads(body[LENGTH_BYTES:end]) if name != METADATA}
+
+
+def views(body: bytes) -> dict[str, npt.NDArray[Any]]:
+    """Return the tensors of `decode` as read-only arrays. They share the memory of `body`, unless their place in it is not aligned.
+
+    Raises:
+        DataInvalid: it is not a safetensors file with the types that `encode` writes.
+    """
+    try:
+        tensors = read_header(MemorySource(body)).tensors
+    except UpdateRefused as error:
+        raise DataInvalid(f"{len(body)} bytes are not a safetensors file: {error}") from error
+    found = {}
+    for tensor in tensors:
+        if tensor.dtype not in DTYPES:
+            raise DataInvalid(f"tensor {tensor.name} is {tensor.dtype}: expected one of {', '.join(DTYPES)}")
+        array = np.ndarray(tensor.shape, DTYPES[tensor.dtype], body, tensor.begin)
+        found[tensor.name] = array if array.flags.aligned else array.copy()
+        found[tensor.name].flags.writeable = False
+    return found
 
 
 def update_metadata(

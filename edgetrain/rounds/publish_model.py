@@ -22,7 +22,7 @@ from edgetrain.federated.further import without_further
 from edgetrain.federated.privacy.example_origins import example_lineage
 from edgetrain.federated.privacy.origins import covered_lineage
 from edgetrain.federated.templates import frozen_with
-from edgetrain.federated.weights import decode, encode
+from edgetrain.federated.weights import encode, views
 from edgetrain.rounds.shared import Clock, RoundStores, require_privacy
 from edgetrain.stores.base import parse_record, read_record, read_verified, write_record
 from edgetrain.stores.run_history import read_run_record
@@ -73,9 +73,9 @@ def _weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes
     """Return the weights of the last global model. If clients keep their statistics, it has those with which it was measured."""
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
     if last.statistics is None:
-        return encode(without_further(decode(body))) if run.client.further else body
+        return encode(without_further(views(body))) if run.client.further else body
     return encode(
-        without_further(decode(body)) | decode(read_verified(stores.runs, last.statistics.key, last.statistics.sha256))
+        without_further(views(body)) | views(read_verified(stores.runs, last.statistics.key, last.statistics.sha256))
     )
 
 
@@ -92,7 +92,7 @@ def _files(stores: RoundStores, run: RunRecord, weights: bytes, min_score: float
     spec = parse_record(described, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     files = {keys.WEIGHTS_FILE: weights, spec.program_file: built(spec.program_file), keys.SPEC_FILE: described}
     if spec.frozen:
-        files[keys.MODEL_FILE] = frozen_with(built(keys.TEMPLATE_FILE), spec, decode(files[keys.WEIGHTS_FILE]))
+        files[keys.MODEL_FILE] = frozen_with(built(keys.TEMPLATE_FILE), spec, views(files[keys.WEIGHTS_FILE]))
         if spec.kind == "detection":
             files[keys.DETECTOR_FILE] = _with_threshold(built(keys.DETECTOR_FILE), min_score)
     if stores.models.find(keys.program_file(run.task, run.program_id, keys.LICENSE_FILE)) is not None:

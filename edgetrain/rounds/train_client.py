@@ -1,11 +1,12 @@
 """TrainClient: train the clients of one batch, one after the other, each with its own receipt and its own failure.
 
-While a client trains, the previous client's update is stored, which mostly means waiting for S3.
+While a client trains, the previous client's update is stored, which mostly means waiting for S3. A large update is stored before the next
+client begins, so that only one is in memory.
 """
 
 import logging
 import time
-from collections.abc import Generator
+from collections.abc import Generator, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
@@ -13,7 +14,7 @@ from typing import TypeVar
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.contracts import (
     SAMPLE_WEIGHT,
     ClientData,
@@ -44,10 +45,11 @@ from edgetrain.stores.base import StoredObject, read_record, read_verified
 from edgetrain.stores.client_states import ClientStates
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.stores.strategy_code import read_client_code
+from edgetrain.support.pieces import Body
 
 logger = logging.getLogger(__name__)
 Result = TypeVar("Result")
-#: The work for a client, in two steps: the first ends when the update is computed, and the second runs while the next client trains.
+#: The work for a client, in two steps: the first ends when the update is computed, and the second stores it.
 Steps = Generator[None, None, Result]
 
 
@@ -70,7 +72,7 @@ class Programs:
         """Return a global model, which is read only if it is not the most recent one: a sandbox trains several batches of a round."""
         if self._model[0] != pointer.sha256:
             self._model = "", {}  # one at a time
-            self._model = pointer.sha256, weights.decode(read_verified(stores.runs, pointer.key, pointer.sha256))
+            self._model = pointer.sha256, weights.views(read_verified(stores.runs, pointer.key, pointer.sha256))
         return self._model[1]
 
 
@@ -98,22 +100,30 @@ def train_client(
             shared.measures.add("TrainClientFailed", reason=type(error).__name__)
             failed.append(f"{client}: {type(error).__name__}: {error}")
 
-    with ThreadPoolExecutor(1, thread_name_prefix="storing") as beside:
-        before: Future[None] | None = None
-        for client in request.batch.clients:
-            steps = attempt(client)
-            next(steps, None)
-            if before is not None:  # one at a time: each has an update in memory
-                before.result()
-            before = beside.submit(next, steps, None)
-        if before is not None:
-            before.result()
+    is_small = work.program.spec.exchanged(work.run.client).model_bytes <= limits.OVERLAPPED_UPDATE_BYTES
+    _take_steps(map(attempt, request.batch.clients), overlap=is_small and shared.runs.ahead > 0)
     if failed:
         raise TransientError(
             f"{len(failed)} of {len(request.batch.clients)} clients failed: {'; '.join(failed)[:1000]}"
         )
     trained = sum(outcomes.values())
     return {"trained": trained, "refused": len(outcomes) - trained}
+
+
+def _take_steps(clients: Iterable[Steps[None]], *, overlap: bool) -> None:
+    """Take both steps for each client. With `overlap`, the second runs in another thread during the next client's first."""
+    with ThreadPoolExecutor(1, thread_name_prefix="storing") as beside:
+        before: Future[None] | None = None
+        for steps in clients:
+            next(steps, None)
+            if before is not None:  # one at a time: each has an update in memory
+                before.result()
+            if overlap:
+                before = beside.submit(next, steps, None)
+            else:
+                next(steps, None)
+        if before is not None:
+            before.result()
 
 
 @dataclass(frozen=True)
@@ -175,9 +185,9 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
     yield
     if run.client.has_state:
         ClientStates(stores.data, client, run.run_id).keep(
-            cohort.round, update.body, update.state, cohort.last_updates.get(client)
+            cohort.round, update.file, update.state, cohort.last_updates.get(client)
         )
-    stored = _store(stores, cohort, member, update.body)
+    stored = _store(stores, cohort, member, update.file)
     receipt = Receipt(
         run_id=run.run_id,
         round=cohort.round,
@@ -207,7 +217,7 @@ def _make_update(stores: RoundStores, work: _Work, member: ClientData) -> Traine
     )
 
 
-def _store(stores: RoundStores, cohort: Cohort, member: ClientData, update: bytes) -> StoredObject:
+def _store(stores: RoundStores, cohort: Cohort, member: ClientData, update: Body) -> StoredObject:
     """Store the update, or return the stored one: a retry on another kind of CPU computes other bits, and the first ones count."""
     key = keys.update(cohort.run_id, cohort.round, member.client)
     stored = stores.runs.put_once(key, update).stored
@@ -222,7 +232,7 @@ def _read_examples(
     stores: RoundStores, program: Program, member: ClientData
 ) -> tuple[npt.NDArray[np.float32], dict[str, npt.NDArray[np.generic]]]:
     try:
-        tensors = weights.decode(read_verified(stores.data, member.key, member.sha256))
+        tensors = weights.views(read_verified(stores.data, member.key, member.sha256))
     except ObjectNotFound as error:
         raise DataInvalid(f"{member.key} is in the data index but not in the bucket") from error
     x, *rest = (tensors.get(name) for name in ("x", *(spec.name for spec in program.spec.y)))

@@ -4,6 +4,7 @@ import secrets
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any, Final
 
 import numpy as np
@@ -23,6 +24,7 @@ from edgetrain.runtime.optimizers import Adam
 from edgetrain.runtime.program import Outcome
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction
+from edgetrain.support.pieces import Body
 
 Tensors = Mapping[str, npt.NDArray[np.float32]]
 LARGEST: Final = float(np.finfo(np.float32).max)
@@ -35,10 +37,15 @@ class TrainedUpdate:
     `state` stays with the client, which continues with it if the update counts.
     """
 
-    body: bytes
+    file: Body
     num_examples: int
     loss: float | None
     state: ClientState = field(default_factory=dict)
+
+    @cached_property
+    def body(self) -> bytes:
+        """Return the file as bytes, which may take its size in memory once more."""
+        return bytes(self.file)
 
 
 def make_update(
@@ -83,7 +90,9 @@ def make_update(
     half = half_of(terms.settings, code)
     if half is not None:
         done = run_half(half, program.spec, base, assignment, len(x), state or {}, run)
-        return replace(_encoded(program.spec, assignment, done.delta, len(x), done.loss), state=done.state)
+        update = _encoded(program.spec, assignment, done.delta, len(x), done.loss)
+        # The file is copied, because a strategy may reuse the arrays that it returns for the next client.
+        return replace(update, file=update.body, state=done.state)
     outcome = run(base, terms.settings, None, None)
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
     return _encoded(program.spec, assignment, delta, len(x), outcome.loss)
@@ -109,7 +118,7 @@ def empty_update(spec: TaskSpec, assignment: Assignment, state: ClientState | No
 def _encoded(
     spec: TaskSpec, assignment: Assignment, delta: dict[str, npt.NDArray[np.float32]], examples: int, loss: float | None
 ) -> TrainedUpdate:
-    """Protect, check and encode the difference to the global model."""
+    """Protect, check and encode the difference to the global model. The update may share its memory."""
     client, terms, reported = assignment.client, assignment.terms, assignment.reported(examples)
     kept = kept_by_clients(spec, terms.norm_statistics)
     for name in kept:
@@ -121,8 +130,8 @@ def _encoded(
         delta = protect(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
         loss = None
     _check_bounds(spec, terms, client, delta, reported)
-    body = update_format_of(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)
-    return TrainedUpdate(body, examples, loss)
+    file = update_format_of(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)
+    return TrainedUpdate(file, examples, loss)
 
 
 def _check_further(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:

@@ -216,7 +216,7 @@ def _measured(
     """Train on some test examples on this machine. Returns the seconds for one example in one pass."""
     files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
     body, base = (read_verified(federation.models, entry.key, entry.sha256) for entry in files)
-    examples = weights.decode(read_verified(federation.data, index.test.key, index.test.sha256))
+    examples = weights.views(read_verified(federation.data, index.test.key, index.test.sha256))
     few = {name: array[:MEASURED_EXAMPLES] for name, array in examples.items()}
     trainer, rng = TrainingProgram(body, spec), np.random.default_rng(0)
     x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
@@ -224,7 +224,7 @@ def _measured(
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
     began = time.perf_counter()
-    trainer.train(weights.decode(base), x, y, settings, rng, deadline=None)
+    trainer.train(weights.views(base), x, y, settings, rng, deadline=None)
     return (time.perf_counter() - began) / examples_trained(len(x), settings)
 
 

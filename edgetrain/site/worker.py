@@ -146,7 +146,7 @@ class Worker:
         if model is None:
             folder, data = self._folder_of(order.terms.task, allowed)
             return SiteOutput(result=_described(folder, order, allowed), data=data), b""
-        program, base = self._program_of(model), weights.decode(body)
+        program, base = self._program_of(model), weights.views(body)
         examples, data = self._examples_of(order, allowed, program.spec, notes)
         own = self._own_state(order, model)
         state = own.read(notes.append)

@@ -11,6 +11,7 @@ from edgetrain import limits
 from edgetrain.contracts import Contract
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import ByteSource
+from edgetrain.support.pieces import Body
 
 Record = TypeVar("Record", bound=Contract)
 #: Bytes read at once from an object that may not fit in memory.
@@ -100,7 +101,7 @@ class ObjectStore(Protocol):
         """Open an object of `size` bytes for reading by ranges."""
         ...
 
-    def put_once(self, key: str, body: bytes, *, content_type: str = ...) -> Written:
+    def put_once(self, key: str, body: Body, *, content_type: str = ...) -> Written:
         """Store an object unless the key has one; an existing object is kept and returned."""
         ...
 

@@ -4,7 +4,6 @@ A state is stored under its round and the SHA-256 of the update that was made wi
 so a client never continues from an attempt that was repeated, late or refused.
 """
 
-import hashlib
 from dataclasses import dataclass
 
 import safetensors.numpy
@@ -15,6 +14,7 @@ from edgetrain.contracts import CountedUpdate
 from edgetrain.errors import ClientStateMissing, ObjectNotFound
 from edgetrain.federated.strategies.client import ClientState
 from edgetrain.stores.base import ObjectStore
+from edgetrain.support.pieces import Body, digest_of
 
 
 @dataclass(frozen=True)
@@ -41,9 +41,9 @@ class ClientStates:
                 f"the state of {self.client} after round {last.round} of run {self.run_id} {how}"
             ) from error
 
-    def keep(self, round_number: int, update: bytes, state: ClientState, last: CountedUpdate | None) -> None:
+    def keep(self, round_number: int, update: Body, state: ClientState, last: CountedUpdate | None) -> None:
         """Store the state that goes with an update, before that leaves. Of earlier rounds, only the state after `last` stays."""
-        made = CountedUpdate(round=round_number, sha256=hashlib.sha256(update).hexdigest())
+        made = CountedUpdate(round=round_number, sha256=digest_of(update).hex())
         self.store.put_once(self._key(made), safetensors.numpy.save(state))
         prefix, needed = keys.client_states(self.client, self.run_id), None if last is None else self._key(last)
         first = keys.client_state(self.client, self.run_id, round_number, "").removesuffix(".safetensors")

@@ -11,6 +11,7 @@ from typing import Final
 
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Written
+from edgetrain.support.pieces import Body, buffers_of
 
 #: The only version: a folder keeps no earlier ones.
 VERSION: Final = "1"
@@ -52,10 +53,11 @@ class FolderStore:
         """See `ObjectStore`."""
         return FileSource(self._folder / key, size)
 
-    def put_once(self, key: str, body: bytes, *, content_type: str = "") -> Written:
+    def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         """See `ObjectStore`."""
         writer = self.writer(key)
-        writer.write(body)
+        for buffer in buffers_of(body):
+            writer.write(buffer)
         return writer.store()
 
     def put(self, key: str, body: bytes, *, content_type: str = "") -> StoredObject:

@@ -5,7 +5,7 @@ import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from io import BytesIO
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from botocore.exceptions import ClientError
 
@@ -14,6 +14,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound, TransientError
 from edgetrain.federated.headers import ByteSource
 from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Written
 from edgetrain.stores.failures import code_of, is_precondition, translated
+from edgetrain.support.pieces import Body, Pieces, PiecesFile, digest_of
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
@@ -100,11 +101,11 @@ class S3ObjectStore:
         """Open the object for reading by ranges; this sends no request."""
         return RangedObject(self.client, self.bucket, key, version_id, size)
 
-    def put_once(self, key: str, body: bytes, *, content_type: str = BINARY) -> Written:
+    def put_once(self, key: str, body: Body, *, content_type: str = BINARY) -> Written:
         """Store an object unless the key has one; S3 checks the SHA-256 that is sent with it."""
-        return self.put_hashed_once(key, body, hashlib.sha256(body).digest(), content_type=content_type)
+        return self.put_hashed_once(key, body, digest_of(body), content_type=content_type)
 
-    def put_hashed_once(self, key: str, body: bytes, sha256: bytes, *, content_type: str = BINARY) -> Written:
+    def put_hashed_once(self, key: str, body: Body, sha256: bytes, *, content_type: str = BINARY) -> Written:
         """Do the same as `put_once` for a body whose SHA-256 is known."""
         try:
             return Written(self._put(key, body, sha256, content_type, IfNoneMatch="*"), created=True)
@@ -115,7 +116,7 @@ class S3ObjectStore:
 
     def put(self, key: str, body: bytes, *, content_type: str = BINARY) -> StoredObject:
         """Store an object and replace an existing one."""
-        return self._put(key, body, hashlib.sha256(body).digest(), content_type)
+        return self._put(key, body, digest_of(body), content_type)
 
     def writer(self, key: str) -> "S3Writer":
         """Return a writer for a write-once object in pieces."""
@@ -176,12 +177,12 @@ class S3ObjectStore:
         }
         return self.client.generate_presigned_url("put_object", Params=params, ExpiresIn=seconds), headers
 
-    def _put(self, key: str, body: bytes, sha256: bytes, content_type: str, **condition: Any) -> StoredObject:
+    def _put(self, key: str, body: Body, sha256: bytes, content_type: str, **condition: Any) -> StoredObject:
         with translated(f"s3://{self.bucket}/{key}"):
             reply = self.client.put_object(
                 Bucket=self.bucket,
                 Key=key,
-                Body=body,
+                Body=cast("Any", PiecesFile(body)) if isinstance(body, Pieces) else body,
                 ContentType=content_type,
                 ChecksumSHA256=base64.b64encode(sha256).decode(),
                 **condition,

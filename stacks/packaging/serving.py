@@ -28,7 +28,8 @@ CONTEXT: Final = (
     *("edgetrain/federated/__init__.py", "edgetrain/federated/headers.py", "edgetrain/federated/weights.py"),
     *("edgetrain/runtime/__init__.py", "edgetrain/runtime/detector.py"),
     *("edgetrain/stores/__init__.py", "edgetrain/stores/base.py", "edgetrain/stores/failures.py"),
-    *("edgetrain/stores/s3.py", "training_jobs/__init__.py", "training_jobs/__main__.py"),
+    *("edgetrain/stores/s3.py", "edgetrain/support/__init__.py", "edgetrain/support/pieces.py"),
+    *("training_jobs/__init__.py", "training_jobs/__main__.py"),
     *("training_jobs/folders.py", "training_jobs/serve/**/*.py"),
 )
 

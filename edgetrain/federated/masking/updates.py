@@ -18,6 +18,7 @@ from edgetrain.federated.masking.formats import numbers_of
 from edgetrain.federated.masking.ring import Int64, bytes_of
 from edgetrain.federated.masking.seeds import context_of, seal_seed
 from edgetrain.federated.masking.streams import SEED_BYTES, mask_of
+from edgetrain.support.pieces import Pieces
 
 Delta = Mapping[str, npt.NDArray[np.float32]]
 ONE_EACH: Final = 1
@@ -25,7 +26,7 @@ ONE_EACH: Final = 1
 
 def masked_update(
     delta: Delta, spec: TaskSpec, number_format: NumberFormat, masks: Masks, metadata: Mapping[str, str]
-) -> bytes:
+) -> Pieces:
     """Return the file that a client sends instead of its plain update, which has `metadata`.
 
     Raises:
@@ -37,7 +38,7 @@ def masked_update(
     context = context_of(masks, metadata["run_id"], int(metadata["round"]), client, size, noise)
     weight = examples if masks.weighting == "examples" else ONE_EACH
     numbers = masked_numbers(delta, spec, number_format, weight, seed, client=client)
-    return weights.encode({MASKED: numbers}, {**metadata, SEED: seal_seed(seed, masks.keeper, context)})
+    return weights.pieces({MASKED: numbers}, {**metadata, SEED: seal_seed(seed, masks.keeper, context)})
 
 
 def masked_numbers(

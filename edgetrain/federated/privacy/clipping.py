@@ -41,7 +41,10 @@ def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dic
     if length <= norm or not isfinite(length):  # non-finite updates are refused, not repaired
         return dict(delta)
     scale = SCALED * norm / length
-    return {name: (part * np.float64(scale)).astype(np.float32) for name, part in delta.items()}
+    return {
+        name: np.multiply(part, scale, dtype=np.float64, out=np.empty(part.shape, np.float32))
+        for name, part in delta.items()
+    }
 
 
 def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float]) -> int | None:

@@ -15,6 +15,7 @@ from edgetrain.federated.large_numbers import places
 from edgetrain.federated.privacy.clipping import clip
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.weights import chunks
 
 Float32 = npt.NDArray[np.float32]
 
@@ -57,8 +58,12 @@ def protect(
     first = 0
     for spec in specs:
         if spec.name not in kept:
-            noise = discrete_gaussian(seed, first, spec.size, sigma).reshape(spec.shape)
-            sums = np.rint(clipped[spec.name].astype(np.float64) / step) + noise
-            clipped[spec.name] = (sums * step).astype(np.float32).clip(-most, most)
+            values = clipped[spec.name].reshape(-1)
+            noisy = values.copy() if clipped[spec.name] is delta[spec.name] else values
+            for start, stop in chunks(spec.size):
+                noise = discrete_gaussian(seed, first + start, stop - start, sigma)
+                sums = np.rint(values[start:stop].astype(np.float64) / step) + noise
+                noisy[start:stop] = (sums * step).astype(np.float32).clip(-most, most)
+            clipped[spec.name] = noisy.reshape(spec.shape)
         first += spec.size
     return clipped

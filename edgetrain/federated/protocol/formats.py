@@ -24,6 +24,7 @@ from edgetrain.federated.bounds import kept_by_clients
 from edgetrain.federated.masking.summing import open_masked, sum_masked
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.int8 import Int8Reader, quantised
+from edgetrain.support.pieces import Pieces
 
 Delta = Mapping[str, Float32]
 #: The purpose of the random numbers for stochastic rounding.
@@ -33,8 +34,8 @@ ROUNDING: Final = "/rounding"
 class UpdateFormat(Protocol):
     """The encoding of updates. `spec` is always that of the exchanged tensors (`TaskSpec.exchanged`)."""
 
-    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:
-        """Return the file that a client sends."""
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
+        """Return the file that a client sends. It may share the memory of `delta`."""
         ...
 
     def max_size(self, model_bytes: int) -> int:
@@ -62,9 +63,9 @@ class UpdateFormat(Protocol):
 class Plain:
     """The global model's tensors as float32. A format whose numbers can be read as float32 is derived from this one."""
 
-    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:  # noqa: ARG002
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:  # noqa: ARG002
         """See `UpdateFormat`."""
-        return weights.encode(delta, assignment.metadata(examples))
+        return weights.pieces(delta, assignment.metadata(examples))
 
     def max_size(self, model_bytes: int) -> int:
         """See `UpdateFormat`."""
@@ -99,10 +100,10 @@ class Plain:
 class Int8(Plain):
     """One byte for each weight (`edgetrain.federated.protocol.int8`)."""
 
-    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
         """See `UpdateFormat`."""
         tensors = quantised(delta, spec.weights, spec.statistics, assignment.draws(ROUNDING))
-        return weights.encode(tensors, assignment.metadata(examples))
+        return weights.pieces(tensors, assignment.metadata(examples))
 
     def expected_size(self, spec: TaskSpec) -> int:
         """See `Plain`."""
@@ -120,7 +121,7 @@ class Masked:
     masks: Masks
     size: MaskedBytes
 
-    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> bytes:
+    def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
         """See `UpdateFormat`."""
         # Imported late: functions without secure aggregation lack `cryptography`.
         from edgetrain.federated.masking.updates import masked_update

@@ -400,7 +400,7 @@ def test_an_update_is_checked_in_the_rounds_format(cloud: Cloud) -> None:
     cloud.open(update_format="int8")
     first, second = (cloud.ask(who, features="int8").body for who in ("d-1", "d-2"))
     delta = weights.decode(encode([0.5, -0.25, 0.1, 0, 0.01], SPECS))
-    assert cloud.send("d-1", first, Int8().encode(delta, SPEC, assignment_of(first), 10)).counted
+    assert cloud.send("d-1", first, bytes(Int8().encode(delta, SPEC, assignment_of(first), 10))).counted
     assert refused(lambda: cloud.send("d-2", second, update_of(second))) == "update_names_differ"
 
 

@@ -90,7 +90,7 @@ def masked_of(ticket: Ticket, spec: TaskSpec, num_examples: int = 10) -> bytes:
     assert ticket.masks is not None
     delta = weights.decode(update_of(ticket, spec.weights, num_examples))
     metadata = assignment_of(ticket).metadata(num_examples)
-    return masked_update(delta, spec, ticket.number_format, ticket.masks, metadata)
+    return bytes(masked_update(delta, spec, ticket.number_format, ticket.masks, metadata))
 
 
 def offer_of(ticket: Ticket, update: bytes, num_examples: int = 10) -> UpdateOffer:

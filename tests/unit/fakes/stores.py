@@ -14,6 +14,7 @@ from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Wri
 from edgetrain.stores.ledger import DynamoLedger
 from edgetrain.stores.memory_ledger import MemoryLedger
 from edgetrain.stores.tickets import Opened
+from edgetrain.support.pieces import Body
 
 
 @dataclass
@@ -52,11 +53,11 @@ class MemoryStore:
         assert len(body) == size
         return MemorySource(body)
 
-    def put_once(self, key: str, body: bytes, *, content_type: str = "") -> Written:
+    def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         standing = self.find(key)
         if standing is not None:
             return Written(standing, created=False)
-        return Written(self.put(key, body, content_type=content_type), created=True)
+        return Written(self.put(key, bytes(body), content_type=content_type), created=True)
 
     def put(self, key: str, body: bytes, *, content_type: str = "") -> StoredObject:
         self.content_types[key] = content_type
@@ -179,6 +180,8 @@ class _Fenced:
 
     def __getattr__(self, name: str) -> Any:
         method = getattr(self.store, name)
+        if not callable(method):
+            return method
 
         def call(*given: Any, **options: Any) -> Any:
             if isinstance(self.store, MemoryLedger | DynamoLedger):

@@ -34,7 +34,9 @@ def delta_of(seed):
 
 
 def encoded(delta, client="a", seed=0, examples=3):
-    return Int8().encode(delta, SPEC, Assignment(TERMS.model_copy(update={"seed": seed}), client, BASE), examples)
+    return bytes(
+        Int8().encode(delta, SPEC, Assignment(TERMS.model_copy(update={"seed": seed}), client, BASE), examples)
+    )
 
 
 def decoded(body):
@@ -52,7 +54,7 @@ def test_the_scale_is_the_smallest_power_of_two_that_has_room(largest, scale):
 
 def test_an_update_has_a_quarter_of_the_bytes():
     delta = delta_of(0)
-    plain = Plain().encode(delta, SPEC, Assignment(TERMS, "a", BASE), 3)
+    plain = bytes(Plain().encode(delta, SPEC, Assignment(TERMS, "a", BASE), 3))
     assert 0.25 < len(encoded(delta)) / len(plain) < 0.252
     assert 0 < len(encoded(delta)) - Int8().expected_size(SPEC) < 600, "the header"
 

@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import (
+    DataInvalid,
     UpdateDtypeDiffers,
     UpdateForAnotherRound,
     UpdateMalformed,
@@ -288,3 +289,31 @@ def test_an_update_must_be_made_for_this_round(field: str, value: str | None, er
     with pytest.raises(error, match=field):
         check_metadata(header, EXPECTED, client="c")
     check_metadata(read(weights.encode(TENSORS, EXPECTED)), EXPECTED)
+
+
+def test_pieces_share_the_memory_of_their_tensors() -> None:
+    pieces = weights.pieces(TENSORS, {"round": "1"})
+    assert bytes(pieces) == GOOD
+    _, kernel, _ = pieces
+    assert np.shares_memory(np.asarray(kernel), TENSORS["kernel"])
+
+
+def test_views_are_the_decoded_tensors_in_the_files_memory() -> None:
+    body = weights.encode({**TENSORS, "scalar": np.array(2, np.int32), "empty": np.zeros((0, 2), np.float32)})
+    views, decoded = weights.views(body), weights.decode(body)
+    assert list(views) == list(decoded)
+    for name, view in views.items():
+        np.testing.assert_array_equal(view, decoded[name], strict=True)
+        assert not view.flags.writeable
+    assert np.shares_memory(views["kernel"], np.frombuffer(body, np.uint8))
+
+
+def test_a_tensor_after_an_odd_number_of_bytes_is_aligned() -> None:
+    labels = weights.views(weights.encode({"x": np.ones(3, np.uint8), "y": np.arange(3, dtype=np.int32)}))["y"]
+    assert (labels.tolist(), labels.flags.aligned, labels.flags.writeable) == ([0, 1, 2], True, False)
+
+
+@pytest.mark.parametrize("body", [b"", b"nonsense", GOOD[:-1], file({"a": entry("F16", (2,))}, bytes(4))])
+def test_views_refuse_other_files(body: bytes) -> None:
+    with pytest.raises(DataInvalid, match=r"not a safetensors file|tensor a is F16"):
+        weights.views(body)

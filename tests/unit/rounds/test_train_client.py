@@ -5,10 +5,11 @@ from typing import Any
 
 import pytest
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.federated import headers, weights
 from edgetrain.rounds.train_client import Programs
+from tests.unit.fakes.programs import SPEC
 from tests.unit.fakes.stores import MemorySessions, MemoryStore
 from tests.unit.rounds.conftest import RUN, Federation
 
@@ -117,6 +118,22 @@ def test_an_update_is_stored_while_the_next_client_trains(started: Federation, m
     started.programs.program.fault = lambda call: trains.set() if call == 1 else None
     monkeypatch.setattr(started.runs, "put_once", wait)
     assert started.train([first, second]) == {"trained": 2, "refused": 0}
+
+
+def test_a_large_update_is_stored_before_the_next_client_trains(
+    started: Federation, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limits, "OVERLAPPED_UPDATE_BYTES", SPEC.model_bytes - 1)
+    put_once, threads, receipts = started.runs.put_once, set(), []
+
+    def put(key: str, body: bytes, **more: Any) -> Any:
+        threads.add(threading.current_thread())
+        return put_once(key, body, **more)
+
+    started.programs.program.fault = lambda _: receipts.append(len(started.receipts()))
+    monkeypatch.setattr(started.runs, "put_once", put)
+    assert started.train(started.cohort()) == {"trained": 6, "refused": 0}
+    assert (receipts, threads) == ([0, 1, 2, 3, 4, 5], {threading.current_thread()})
 
 
 def test_an_update_that_cannot_be_stored_is_the_failure_of_its_client(

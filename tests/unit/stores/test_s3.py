@@ -1,5 +1,6 @@
 """S3ObjectStore: its requests, and the interpretation of S3's responses."""
 
+from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 import boto3
@@ -12,6 +13,7 @@ from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.lambda_entry.lambda_runtime import PROMPT
 from edgetrain.stores.base import StoredObject, Written
 from edgetrain.stores.s3 import S3ObjectStore
+from edgetrain.support.pieces import Pieces
 from tests.unit.stores.requests import HERE, in_base64, put_request, sha, stream
 
 # --- reading -------------------------------------------------------------------------------------------------
@@ -189,3 +191,14 @@ def test_addresses_are_signed_for_the_regions_own_host(monkeypatch):
 
     assert host_of() == "https://pictures.s3.eu-central-1.amazonaws.com/a/b"
     assert host_of(endpoint_url="http://127.0.0.1:4566") == "http://127.0.0.1:4566/pictures/a/b"
+
+
+def test_pieces_are_sent_as_one_body_with_its_checksum(store: S3ObjectStore, s3: Stubber) -> None:
+    class Content:
+        def __eq__(self, sent: Any) -> bool:
+            return sent.seek(0) == 0 and sent.read() == b"body"
+
+        __hash__ = None
+
+    s3.add_response("put_object", {"VersionId": "v"}, put_request(b"body", IfNoneMatch="*", Body=Content()))
+    assert store.put_once("k", Pieces([b"b", b"ody"])) == Written(StoredObject("k", "v", sha(b"body"), 4), created=True)

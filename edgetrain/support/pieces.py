@@ -1,0 +1,76 @@
+"""A file's content in several buffers, so that a large one can be hashed, stored and sent without being copied into one."""
+
+import hashlib
+import io
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator
+from itertools import accumulate
+from typing import TypeAlias
+
+
+class Pieces:
+    """Bytes that consist of these buffers, in order. The buffers must not change while it is in use."""
+
+    def __init__(self, buffers: Iterable[bytes | memoryview]) -> None:
+        self._buffers = tuple(memoryview(buffer).cast("B") for buffer in buffers if len(buffer))
+        self._starts = tuple(accumulate(map(len, self._buffers), initial=0))
+
+    def __iter__(self) -> Iterator[memoryview]:
+        return iter(self._buffers)
+
+    def __len__(self) -> int:
+        return self._starts[-1]
+
+    def __bytes__(self) -> bytes:
+        return b"".join(self._buffers)
+
+    def part(self, offset: int, size: int) -> bytes:
+        """Return `size` bytes from `offset` on, or fewer at the end."""
+        found, place = [], bisect_right(self._starts, offset) - 1
+        while size > 0 and place < len(self._buffers):
+            begin = offset - self._starts[place]
+            found.append(self._buffers[place][begin : begin + size])
+            offset, size, place = offset + len(found[-1]), size - len(found[-1]), place + 1
+        return b"".join(found)
+
+
+Body: TypeAlias = bytes | Pieces
+
+
+def buffers_of(body: Body) -> Iterable[bytes | memoryview]:
+    """Return the buffers of a body, in order."""
+    return body if isinstance(body, Pieces) else (body,)
+
+
+def digest_of(body: Body) -> bytes:
+    """Return the SHA-256 of a body."""
+    digest = hashlib.sha256()
+    for buffer in buffers_of(body):
+        digest.update(buffer)
+    return digest.digest()
+
+
+class PiecesFile(io.RawIOBase):
+    """Pieces as a file for reading. It is seekable, so that a request can be retried."""
+
+    def __init__(self, pieces: Pieces) -> None:
+        self._pieces, self._position = pieces, 0
+
+    def readable(self) -> bool:
+        """Return True."""
+        return True
+
+    def seekable(self) -> bool:
+        """Return True."""
+        return True
+
+    def seek(self, offset: int, whence: int = io.SEEK_SET, /) -> int:
+        """Move to a position, and return it."""
+        self._position = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._position, io.SEEK_END: len(self._pieces)}[whence]
+        return self._position
+
+    def read(self, size: int | None = -1, /) -> bytes:
+        """Return the next `size` bytes, or all the rest."""
+        part = self._pieces.part(self._position, len(self._pieces) if size is None or size < 0 else size)
+        self._position += len(part)
+        return part
