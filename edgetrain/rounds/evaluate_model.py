@@ -30,7 +30,7 @@ from edgetrain.federated.privacy.origins import measured_clients
 from edgetrain.federated.strategies.halves import half_of
 from edgetrain.rounds.budget import cost_of_round
 from edgetrain.rounds.reported_metrics import record_reported
-from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, position, read_run_index
+from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, position, read_run_index, read_test_set
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_half import own_weights
 from edgetrain.runtime.evaluation import evaluate, personal_spread_of, spread_of, threshold_of
@@ -94,17 +94,17 @@ def _evaluate(
         )
     index = read_run_index(stores, run)
     program = programs.get(stores, run.task, run.program_id)
-    model = without_further(weights.decode(read_verified(stores.runs, closed.next.key, closed.next.sha256)))
+    model = without_further(weights.views(read_verified(stores.runs, closed.next.key, closed.next.sha256)))
     clients, statistics = _on_clients(stores, sessions, program, run, index, model, number), None
     if not index.test_examples:
         metrics = {}
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
         metrics = _with_noise(sessions, program, run, index, model, closed.privacy.model if closed.privacy else None)
     else:
-        examples = _examples(stores.data, program, index.test.key, index.test.sha256)
+        examples = _decoded(program, read_test_set(stores, index.test))
         statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))
         if statistics is not None:
-            model |= weights.decode(read_verified(stores.runs, statistics.key, statistics.sha256))
+            model |= weights.views(read_verified(stores.runs, statistics.key, statistics.sha256))
         metrics = evaluate(program, model, *examples)
         if program.spec.kind == "detection":
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
@@ -199,8 +199,12 @@ def _min_score(data: ObjectStore, program: Program, run: RunRecord, index: DataI
 
 def _examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
     """Read the examples under `key`."""
-    examples = weights.decode(read_verified(data, key, sha256))
-    return examples["x"], {spec.name: examples[spec.name] for spec in program.spec.y}
+    return _decoded(program, read_verified(data, key, sha256))
+
+
+def _decoded(program: Program, body: bytes) -> Examples:
+    tensors = weights.views(body)
+    return tensors["x"], {spec.name: tensors[spec.name] for spec in program.spec.y}
 
 
 def _adapted(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:

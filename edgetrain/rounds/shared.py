@@ -4,10 +4,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.contracts import (
     DataIndex,
     EvaluatedRound,
+    FileEntry,
     LastEvaluation,
     Refusal,
     ReportedRound,
@@ -23,7 +24,7 @@ from edgetrain.errors import QuorumNotReached
 from edgetrain.federated.masking.asking import MaskKeeper
 from edgetrain.federated.privacy.budgets import refuse_without_privacy
 from edgetrain.federated.refusal_groups import causes_of
-from edgetrain.stores.base import ObjectStore, read_record
+from edgetrain.stores.base import ObjectStore, StoredObject, read_record, read_verified
 from edgetrain.stores.ledger import Ledger
 from edgetrain.stores.run_history import read_index_of
 from edgetrain.stores.sites import SiteStore
@@ -57,6 +58,10 @@ class RoundStores:
     program_files: dict[str, StoredFile] = field(default_factory=dict)
     #: The most recently read data index, by its key.
     indexes: dict[str, DataIndex] = field(default_factory=dict, init=False, repr=False, compare=False)
+    #: The most recently read test set, by its object and its recorded SHA-256.
+    test_sets: dict[tuple[StoredObject, str], bytes] = field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
 
 
 class ClientSessions(Protocol):
@@ -85,6 +90,22 @@ def read_run_index(stores: RoundStores, run: RunRecord) -> DataIndex:
         stores.indexes.clear()
         stores.indexes[run.index_key] = read_index_of(stores.data, run)
     return stores.indexes[run.index_key]
+
+
+def read_test_set(stores: RoundStores, test: FileEntry) -> bytes:
+    """Return a test set's file. It is read and verified once for all rounds, unless it is large, or its object is replaced or deleted.
+
+    Raises:
+        ObjectNotFound, DataInvalid: see `read_verified`.
+    """
+    stored = stores.data.find(test.key)
+    if stored is not None and (stored, test.sha256) in stores.test_sets:
+        return stores.test_sets[stored, test.sha256]
+    stores.test_sets.clear()
+    body = read_verified(stores.data, test.key, test.sha256)
+    if stored is not None and len(body) <= limits.KEPT_TEST_BYTES:
+        stores.test_sets[stored, test.sha256] = body
+    return body
 
 
 def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
