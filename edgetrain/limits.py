@@ -61,6 +61,8 @@ KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 JOB_FEATURES_BYTES: Final = 1024 * 1024 * MIB  # a training job may use its disk
 
+# A function cannot load a training program with less memory.
+LEAST_MODEL_FUNCTION_MB: Final = 256
 # EvaluateModel keeps a test set of up to this size from round to round.
 KEPT_TEST_BYTES: Final = 128 * MIB
 # An update of up to this size is stored while the next client trains.

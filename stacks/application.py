@@ -12,6 +12,7 @@ from edgetrain.deployment.naming import SITE_STACK, checked_prefix, prefix_of
 from edgetrain.deployment.packaging.layers import LayerArchives, build_layers
 from edgetrain.deployment.targets import TARGET_VARIABLE, Target, make_target
 from edgetrain.errors import UsageError
+from edgetrain.support.function_memory import FunctionMemory
 from stacks import nag
 from stacks.central import CentralStack
 from stacks.central_settings import CentralSettings
@@ -26,7 +27,7 @@ from stacks.observability import ObservabilitySettings, ObservabilityStack
 from stacks.packaging.serving import ServingArtifacts, build_serving
 from stacks.project import PROJECT
 from stacks.serving import Serving, serving_of
-from stacks.settings import check_settings, project_context, whole_setting
+from stacks.settings import check_settings, memory_setting, project_context, whole_setting
 from stacks.site import SiteStack, site_policy
 from stacks.storage import StorageStack
 
@@ -81,6 +82,7 @@ class ApplicationSettings:
     central: CentralSettings
     keeper: KeeperSettings
     keep_updates_days: int | None
+    memory: FunctionMemory
     edge: EdgeSettings
     web: WebSettings
     observability: ObservabilitySettings
@@ -102,6 +104,10 @@ class ApplicationSettings:
             central=CentralSettings.of(app.node),
             keeper=KeeperSettings.of(app.node, is_local=target.name == "host"),
             keep_updates_days=whole_setting(app.node, "keep_updates_days", 1, limits.MAX_KEEP_UPDATES_DAYS),
+            memory=FunctionMemory(
+                client_mb=memory_setting(app.node, "client_memory_size"),
+                server_mb=memory_setting(app.node, "server_memory_size"),
+            ),
             edge=EdgeSettings.of(app.node),
             web=WebSettings.of(app.node),
             observability=ObservabilitySettings.of(app.node),
@@ -135,6 +141,7 @@ def add_stacks(
         archives=archives,
         mask_keeper=mask_keeper,
         keep_updates_days=settings.keep_updates_days,
+        memory=settings.memory,
     )
     endpoints = InferenceStack(
         app, f"{prefix}EdgetrainInference", storage=storage, serving=settings.serving, artifacts=artifacts

@@ -5,10 +5,11 @@ from pathlib import Path
 from aws_cdk import CfnOutput, Stack
 from constructs import Construct
 
-from edgetrain.cdk.rounds import Rounds
+from edgetrain.cdk.rounds import DEFAULT_MEMORY, Rounds
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
+from edgetrain.support.function_memory import FunctionMemory
 from stacks.project import LAMBDAS
 
 
@@ -25,6 +26,7 @@ class FederatedStack(Stack):
         archives: LayerArchives,
         mask_keeper: str | None = None,
         keep_updates_days: int | None = None,
+        memory: FunctionMemory = DEFAULT_MEMORY,
         lambdas: Path = LAMBDAS,
     ) -> None:
         """Create the resources. `mask_keeper` is the ARN of the function that runs with secure aggregation call."""
@@ -38,6 +40,7 @@ class FederatedStack(Stack):
             archives=archives,
             mask_keeper=mask_keeper,
             keep_updates_days=keep_updates_days,
+            memory=memory,
             lambdas=lambdas,
         )
         self.functions, self.state_machine = rounds.functions, rounds.state_machine

@@ -23,7 +23,7 @@ KEYS: Final = frozenset(
         *("training_instance_type", "training_image_uri", "retrain", "retrain_feedback", "notebook_instance_type"),
         *("cors_origins", "keep_images", "sign_in_domain", "web_domain", "web_certificate", "web_price_class"),
         *("alarm_email", "alarm_topic_arn", "lambda_concurrency", "mask_keeper", "mask_keeper_min_clients"),
-        *("keep_updates_days", "site"),
+        *("keep_updates_days", "client_memory_size", "server_memory_size", "site"),
     }
 )
 #: Keys of the CDK itself in the context: feature flags, and cached lookups.
@@ -93,6 +93,11 @@ def whole_setting(node: Node, name: str, least: int, most: int) -> int | None:
     if found is not None and not least <= int(found) <= most:
         raise UsageError(f"{name} is {found}: expected {expected}")
     return None if found is None else int(found)
+
+
+def memory_setting(node: Node, name: str) -> int:
+    """Return the megabytes of functions that hold a model. Raises as `whole_setting` does."""
+    return whole_setting(node, name, limits.LEAST_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB) or limits.LAMBDA_VCPU_MB
 
 
 def check_region(region: str | None) -> None:

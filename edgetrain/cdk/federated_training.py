@@ -1,6 +1,6 @@
 """The construct `FederatedTraining`: storage and rounds in one stack of any application."""
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from aws_cdk import Annotations, CfnOutput, Stack
 from aws_cdk import aws_dynamodb as dynamodb
@@ -21,12 +21,10 @@ from edgetrain.deployment.naming import OUTPUT_PREFIX
 from edgetrain.deployment.packaging.layers import build_layers
 from edgetrain.deployment.places import application_dir
 from edgetrain.errors import UsageError
+from edgetrain.support.function_memory import FunctionMemory
 
 if TYPE_CHECKING:
     from aws_cdk import aws_ec2 as ec2
-
-#: A client's function cannot load its training program with less.
-LEAST_CLIENT_MB: Final = 256
 
 
 class FederatedTraining(Construct):
@@ -56,6 +54,7 @@ class FederatedTraining(Construct):
         vpc_subnets: "ec2.SubnetSelection | None" = None,
         architecture: lambda_.Architecture | None = None,
         client_memory_size: int = ONE_VCPU_MB,
+        server_memory_size: int = ONE_VCPU_MB,
         mask_keeper_arn: str | None = None,
         keep_updates_days: int | None = None,
     ) -> None:
@@ -70,13 +69,16 @@ class FederatedTraining(Construct):
             vpc_subnets: Their subnets. Default: the private ones.
             architecture: `X86_64`, the default, or `ARM_64`.
             client_memory_size: Megabytes of the function that trains clients. The default gives one processor.
+            server_memory_size: Megabytes of the functions that start a run, evaluate its model and publish it.
             mask_keeper_arn: The function of a mask keeper, for runs with secure aggregation. Default: such runs are refused.
             keep_updates_days: Delete updates without noise, and their partial sums, after this many days. Default: keep them.
 
         Raises:
             UsageError: An argument is invalid, or the stack has this construct already.
         """
-        _check(scope, vpc, vpc_subnets, client_memory_size)
+        _check(scope, vpc, vpc_subnets)
+        _check_memory("client_memory_size", client_memory_size)
+        _check_memory("server_memory_size", server_memory_size)
         _check_days(keep_updates_days)
         super().__init__(scope, construct_id)
         stack, target, application = Stack.of(self), target_of(self, architecture), application_dir()
@@ -97,7 +99,7 @@ class FederatedTraining(Construct):
             mask_keeper=mask_keeper_arn,
             lambdas=application / "lambdas",
             network=network,
-            client_memory_mb=client_memory_size,
+            memory=FunctionMemory(client_memory_size, server_memory_size),
             keep_updates_days=keep_updates_days,
         )
         self.state_machine: sfn.IStateMachine = rounds.state_machine
@@ -120,7 +122,7 @@ class FederatedTraining(Construct):
         return Network(vpc, subnets, ec2.SecurityGroup(self, "Functions", vpc=vpc, description="Edgetrain: functions"))
 
 
-def _check(scope: Construct, vpc: object, subnets: object, client_memory_size: int) -> None:
+def _check(scope: Construct, vpc: object, subnets: object) -> None:
     stack = Stack.of(scope)
     for other in stack.node.find_all():
         if isinstance(other, FederatedTraining) and Stack.of(other) is stack:
@@ -130,11 +132,12 @@ def _check(scope: Construct, vpc: object, subnets: object, client_memory_size: i
             )
     if subnets is not None and vpc is None:
         raise UsageError("vpc_subnets is given without a VPC: expected vpc=..., too")
-    if not isinstance(client_memory_size, int) or not LEAST_CLIENT_MB <= client_memory_size <= limits.LAMBDA_MEMORY_MB:
-        raise UsageError(
-            f"client_memory_size is {client_memory_size!r}: expected {LEAST_CLIENT_MB} to {limits.LAMBDA_MEMORY_MB} megabytes, such as "
-            "client_memory_size=3008"
-        )
+
+
+def _check_memory(name: str, size: object) -> None:
+    least, most = limits.LEAST_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB
+    if not isinstance(size, int) or not least <= size <= most:
+        raise UsageError(f"{name} is {size!r}: expected {least} to {most} megabytes, such as {name}=3008")
 
 
 def _check_days(days: object) -> None:

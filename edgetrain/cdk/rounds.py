@@ -21,9 +21,11 @@ from edgetrain.cdk.training_workflow import StateFunctions, TrainingWorkflow
 from edgetrain.cdk.update_expiry import DELETIONS, UpdateExpiry
 from edgetrain.deployment.packaging.layers import LayerArchives
 from edgetrain.deployment.targets import Target
+from edgetrain.support.function_memory import FunctionMemory
 
 #: Lambda's CPU share is proportional to the memory. This much gives one whole vCPU.
 ONE_VCPU_MB: Final = limits.LAMBDA_VCPU_MB
+DEFAULT_MEMORY: Final = FunctionMemory()
 
 # RunsBucket, by kind of object (edgetrain/keys.py makes the keys).
 RUN: Final = "runs/*/run.json"
@@ -76,6 +78,8 @@ STATES: Final[dict[str, StateSpec]] = {
             runs=Objects(reads=(RUN, INITIAL, EVALUATED, REPORTED), writes=(RUN, INITIAL), lists=(DELETIONS,)),
             ledger=(RUN_ROWS, READS_BUDGETS, READS_SITES),
         ),
+        # It copies the initial weights.
+        memory_mb=ONE_VCPU_MB,
     ),
     "ReservePrivacy": StateSpec(
         access=Access(
@@ -180,7 +184,7 @@ STATES: Final[dict[str, StateSpec]] = {
             runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, STATISTICS)),
             ledger=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSIONS,))),
         ),
-        # The weights are in memory several times: as they were read, as arrays, and in the frozen model.
+        # The weights are in memory several times: as they were read, in LiteRT's order, and in the frozen model.
         memory_mb=ONE_VCPU_MB,
         timeout_seconds=300,
     ),
@@ -200,6 +204,9 @@ STATES: Final[dict[str, StateSpec]] = {
         timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
     ),
 }
+
+#: States other than TrainClient whose functions have the whole model in memory.
+HOLDS_MODELS: Final = ("StartRun", "EvaluateModel", "PublishModel")
 
 #: States whose functions need the secret of a private run (edgetrain/cdk/noise_role.py).
 READS_SEEDS: Final = ("ReservePrivacy", "CloseRound")
@@ -235,6 +242,14 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
 }
 
 
+def _states_with(memory: FunctionMemory) -> dict[str, StateSpec]:
+    """Return `STATES` with these sizes. StartRun knows them, to refuse a model that does not fit."""
+    sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(HOLDS_MODELS, memory.server_mb)}
+    states = {state: replace(spec, memory_mb=sizes.get(state, spec.memory_mb)) for state, spec in STATES.items()}
+    known = {"CLIENT_MEMORY_MB": str(memory.client_mb), "SERVER_MEMORY_MB": str(memory.server_mb)}
+    return states | {"StartRun": replace(states["StartRun"], environment=known)}
+
+
 class Rounds(Construct):
     """Functions, layers and the state machine `FederatedTraining`."""
 
@@ -249,15 +264,14 @@ class Rounds(Construct):
         mask_keeper: str | None = None,
         lambdas: Path,
         network: Network | None = None,
-        client_memory_mb: int = ONE_VCPU_MB,
+        memory: FunctionMemory = DEFAULT_MEMORY,
         keep_updates_days: int | None = None,
     ) -> None:
         """Create the resources. `mask_keeper` is the ARN of the function that runs with secure aggregation call."""
         super().__init__(scope, construct_id)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
-        states = {**STATES, "TrainClient": replace(STATES["TrainClient"], memory_mb=client_memory_mb)}
         self.functions = state_functions(
-            self, states, target=target, layers=layers, storage=storage, lambdas=lambdas, network=network
+            self, _states_with(memory), target=target, layers=layers, storage=storage, lambdas=lambdas, network=network
         )
         for state, (name, access) in CLIENT_ROLES.items():
             ClientRole(self, name, function=self.functions[state], access=access, storage=storage)
@@ -279,14 +293,16 @@ class Rounds(Construct):
         workflow = TrainingWorkflow(self, "Training", functions=functions, storage=storage)
         self.state_machine = workflow.state_machine
         self.noise_role = noise.role
-        self._architecture, self._keeper = target.architecture, mask_keeper
+        self._architecture, self._keeper, self._memory = target.architecture, mask_keeper, memory
 
     def outputs(self) -> dict[str, str]:
-        """Return the values by which commands find the state machine, the role for verifying private runs, the processor and the keeper."""
+        """Return what commands need: the state machine, the role for verifying private runs, processor, memory and keeper."""
         return {
             "StateMachineArn": self.state_machine.state_machine_arn,
             "StateMachineName": self.state_machine.state_machine_name,
             "NoiseRoleArn": self.noise_role.role_arn,
             "Architecture": self._architecture,
+            "ClientMemorySize": str(self._memory.client_mb),
+            "ServerMemorySize": str(self._memory.server_mb),
             **({} if self._keeper is None else {"MaskKeeper": self._keeper}),
         }

@@ -26,6 +26,7 @@ from edgetrain.stores.sites import SiteStore, Wake, waking
 from edgetrain.stores.tickets import DynamoTickets
 from edgetrain.stores.waiting import StepFunctionsTasks
 from edgetrain.support.architectures import this_architecture
+from edgetrain.support.function_memory import FunctionMemory
 from edgetrain.support.telemetry import Measures
 
 Request = TypeVar("Request", bound=Contract)
@@ -44,6 +45,9 @@ def round_stores(environment: Mapping[str, str] = os.environ) -> RoundStores:
         RuntimeError: a variable is missing.
     """
     stores = _stores(named(environment, *STORES), client("s3", PATIENT), client("dynamodb", PATIENT))
+    if "CLIENT_MEMORY_MB" in environment:
+        sizes = named(environment, "CLIENT_MEMORY_MB", "SERVER_MEMORY_MB")
+        stores = replace(stores, memory=FunctionMemory(*map(int, sizes)))
     keeper = environment.get("MASK_KEEPER")
     return replace(stores, keeper=DeployedKeeper(client("lambda", SUMMING), keeper)) if keeper else stores
 

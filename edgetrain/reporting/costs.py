@@ -18,11 +18,11 @@ from edgetrain.reporting import prices
 from edgetrain.reporting.facts import CountedRound, RunFacts
 from edgetrain.reporting.prices import Price
 
-#: Memory of the functions (a test compares it with the deployed templates).
+#: Default memory of the functions (a test compares it with the deployed templates).
 BIG_MB: Final = limits.LAMBDA_VCPU_MB
 SMALL_MB: Final = 512
 MEMORY_MB: Final = {
-    "StartRun": SMALL_MB,
+    "StartRun": BIG_MB,
     "ReservePrivacy": BIG_MB,
     "SelectClients": SMALL_MB,
     "InviteDevices": SMALL_MB,

@@ -30,6 +30,7 @@ from edgetrain.stores.run_history import read_index_of
 from edgetrain.stores.sites import SiteStore
 from edgetrain.stores.tickets import TicketStore
 from edgetrain.support.architectures import Architecture
+from edgetrain.support.function_memory import FunctionMemory
 from edgetrain.support.telemetry import Measures
 
 Clock = Callable[[], float]
@@ -54,6 +55,8 @@ class RoundStores:
     is_simulated: bool = False
     #: The processor of the function that runs the step.
     architecture: Architecture = "x86_64"
+    #: The memory of the deployed functions, if the step checks it. A simulation has no limit.
+    memory: FunctionMemory | None = None
     #: The sizes and checksums of programs' files, which never change, by their keys.
     program_files: dict[str, StoredFile] = field(default_factory=dict)
     #: The most recently read data index, by its key.

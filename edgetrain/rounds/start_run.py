@@ -28,6 +28,7 @@ from edgetrain.errors import DataInvalid, InvalidRunInput, ModelNotFound, Object
 from edgetrain.federated import hand_over, sampling
 from edgetrain.federated.client_settings import settings_of_run
 from edgetrain.federated.input_checks import check_delta, check_resumable, parse_input
+from edgetrain.federated.memory import check_memory
 from edgetrain.federated.privacy.example_origins import check_example_epsilon, earlier_uses
 from edgetrain.federated.privacy.origins import origins_of
 from edgetrain.federated.robust_checks import check_rule
@@ -153,6 +154,8 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
     code = read_strategy_code(stores.models, run_input.strategy)
     weights = _first_weights(stores, run_input, program, spec)
     client, initial_sha256 = settings_of_run(run_input, spec, code), weights.sha256
+    if stores.memory is not None:
+        check_memory(stores.memory, run_input, spec, client)
     if client.further:
         body = read_verified(stores.models, weights.key, weights.sha256)
         initial_sha256 = hashlib.sha256(_with_further(body, spec.exchanged(client))).hexdigest()

@@ -91,8 +91,8 @@ def make_update(
     if half is not None:
         done = run_half(half, program.spec, base, assignment, len(x), state or {}, run)
         update = _encoded(program.spec, assignment, done.delta, len(x), done.loss)
-        # The file is copied, because a strategy may reuse the arrays that it returns for the next client.
-        return replace(update, file=update.body, state=done.state)
+        # A user's strategy may reuse the arrays that it returns for the next client, so its file is copied.
+        return replace(update, file=update.body if code else update.file, state=done.state)
     outcome = run(base, terms.settings, None, None)
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
     return _encoded(program.spec, assignment, delta, len(x), outcome.loss)

@@ -11,6 +11,7 @@ from edgetrain.deployment.naming import OUTPUT_PREFIX, prefix_of
 from edgetrain.errors import CloudNotRunning, NotDeployed
 from edgetrain.stores.failures import code_of
 from edgetrain.support.architectures import Architecture
+from edgetrain.support.function_memory import FunctionMemory
 
 if TYPE_CHECKING:
     from mypy_boto3_cloudformation import CloudFormationClient
@@ -69,6 +70,8 @@ class Outputs:
     #: Of the functions. Deployments of earlier versions do not name it.
     architecture: Architecture = "x86_64"
     endpoints: Mapping[str, str] = field(default_factory=dict)
+    #: Of the functions. Deployments of earlier versions do not name it, and check no run against it.
+    memory: FunctionMemory | None = None
 
     @classmethod
     def of(cls, flat: Mapping[str, str], connection: "Connection | None" = None) -> "Outputs":
@@ -81,6 +84,8 @@ class Outputs:
         fields: dict[str, Any] = {
             _field(name): flat[name] for name in (*ALWAYS, *OPTIONAL, "Architecture") if name in flat
         }
+        if "ClientMemorySize" in flat and "ServerMemorySize" in flat:
+            fields["memory"] = FunctionMemory(int(flat["ClientMemorySize"]), int(flat["ServerMemorySize"]))
         return cls(**fields, endpoints=endpoints_of(flat))
 
     def needed(self, name: str) -> str:

@@ -16,6 +16,7 @@ from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.client_settings import settings_of_run
 from edgetrain.federated.input_checks import parse_input
+from edgetrain.federated.memory import check_memory
 from edgetrain.federated.privacy.example_origins import earlier_uses
 from edgetrain.federated.privacy.origins import origins_of
 from edgetrain.federated.protocol.formats import FORMATS
@@ -82,7 +83,7 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
     """Estimate the time, data transfer and cost of a run with this input.
 
     Raises:
-        InvalidRunInput: a field is invalid; the message names it.
+        InvalidRunInput: a field is invalid, or the functions have too little memory for the model; the message names the setting.
         DataNotFound: the task has no data.
         UsageError: the run has no clients that are Lambda functions.
     """
@@ -103,6 +104,8 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
     alike = [run for run in recorded if run.run.program_id == program.program_id]
     code = read_strategy_code(federation.models, wanted.strategy)
     settings, example_plan = settings_of_run(wanted, spec, code), None
+    if federation.outputs.memory is not None:
+        check_memory(federation.outputs.memory, wanted, spec, settings)
     if wanted.example_privacy is not None:
         earlier = earlier_uses(index, program, find_base_version(federation.models, wanted))
         example_plan = plan_example_privacy(settings, wanted.rounds, earlier, wanted.example_privacy.delta)

@@ -73,6 +73,7 @@ def test_every_prop_reaches_its_resources(stack):
         vpc=vpc,
         architecture=lambda_.Architecture.ARM_64,
         client_memory_size=4096,
+        server_memory_size=2048,
     )
     artifact = synthesised(stack)
     functions = of_type(artifact.template, "Lambda::Function")
@@ -84,6 +85,10 @@ def test_every_prop_reaches_its_resources(stack):
     assert [one["Description"] for one in functions.values() if one["MemorySize"] == 4096] == [
         "Edgetrain: state TrainClient"
     ]
+    servers = {one["Description"].split()[-1]: one for one in functions.values() if one["MemorySize"] == 2048}
+    assert servers.keys() == {"StartRun", "EvaluateModel", "PublishModel"}
+    known = servers["StartRun"]["Environment"]["Variables"]
+    assert (known["CLIENT_MEMORY_MB"], known["SERVER_MEMORY_MB"]) == ("4096", "2048")
     encrypted = [
         *of_type(artifact.template, "S3::Bucket").values(),
         *of_type(artifact.template, "Logs::LogGroup").values(),
@@ -98,6 +103,7 @@ def test_every_prop_reaches_its_resources(stack):
     ("props", "words"),
     [
         ({"client_memory_size": 64}, "client_memory_size is 64: expected 256 to"),
+        ({"server_memory_size": 20_000}, "server_memory_size is 20000: expected 256 to 10240"),
         ({"client_memory_size": "3008"}, "such as client_memory_size=3008"),
         ({"vpc_subnets": ec2.SubnetSelection()}, "expected vpc="),
     ],

@@ -175,4 +175,6 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
         "StateMachineName": f"${{{machine}.Name}}",
         "NoiseRoleArn": "${NoiseRole.Arn}",
         "Architecture": "x86_64",
+        "ClientMemorySize": "1769",
+        "ServerMemorySize": "1769",
     }

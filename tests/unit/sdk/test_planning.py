@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain.errors import DataNotFound, UsageError
+from edgetrain.errors import DataNotFound, InvalidRunInput, UsageError
+from edgetrain.federated.memory import RUNTIME_MB
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.reading import read_facts
 from edgetrain.sdk import planning
@@ -123,6 +124,17 @@ def test_a_plan_warns_of_more_sessions_than_sts_gives(
     put_program(world.stores)
     found = plan(deployed(world), {"task": "toy", "clients_per_round": clients, "max_concurrency": at_once})
     assert ["use max_concurrency 60 or less" in warning for warning in found.warnings] == [True] * is_warned
+
+
+def test_a_model_that_the_deployed_functions_cannot_hold_is_not_planned(world: Ticking) -> None:
+    def with_memory(megabytes: int) -> Deployed:
+        sizes = {"ClientMemorySize": str(megabytes), "ServerMemorySize": "1769"}
+        return replace(deployed(world), outputs=Outputs.of(dict.fromkeys(ALWAYS, "x") | sizes))
+
+    play(world, 2, 6)
+    assert plan(with_memory(RUNTIME_MB + 1), {"task": "toy"}).rounds
+    with pytest.raises(InvalidRunInput, match=f"client_memory_size is {RUNTIME_MB}: "):
+        plan(with_memory(RUNTIME_MB), {"task": "toy"})
 
 
 def test_what_cannot_be_planned(world: Ticking) -> None:

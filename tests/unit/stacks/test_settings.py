@@ -1,6 +1,7 @@
 """Validate settings in the context: a misspelt key, a region without a service, an account with low limits."""
 
 import re
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from stacks.settings import (
     check_places,
     check_region,
     check_settings,
+    memory_setting,
     project_context,
 )
 
@@ -25,6 +27,16 @@ def test_every_setting_that_a_stack_reads_is_known() -> None:
     read = {name for source in sources for pair in ASKED.findall(source) for name in pair if name}
     assert {"target", "serve", "keep_images", "sign_in_domain", "web_domain"} <= read
     assert read <= KEYS, "name the new setting in stacks/settings.py"
+
+
+def test_the_memory_of_functions() -> None:
+    def read(given: str | None) -> int:
+        node: Any = SimpleNamespace(try_get_context={"client_memory_size": given}.get)
+        return memory_setting(node, "client_memory_size")
+
+    assert (read(None), read("3008")) == (1769, 3008)
+    with pytest.raises(UsageError, match="client_memory_size is 20000: expected a whole number from 256 to 10240"):
+        read("20000")
 
 
 def test_the_cdks_own_keys_are_ignored() -> None:

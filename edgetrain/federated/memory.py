@@ -1,0 +1,98 @@
+"""The memory that a run's functions need for its model, and the refusal of a run for which they have too little.
+
+The estimates count copies of the model. They leave out examples and activations, so a run that passes may still need more.
+"""
+
+from collections.abc import Iterator
+from math import ceil
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts import ClientSettings, RunInput, TaskSpec
+from edgetrain.errors import InvalidRunInput
+from edgetrain.support.function_memory import FunctionMemory
+
+#: Python and the libraries of a function.
+RUNTIME_MB: Final = 80
+#: The global model, the engine's weights, and the trained weights, which become the update.
+CLIENT_COPIES: Final = 3
+#: Copies of the model that a built-in strategy's client half adds, without its further tensors.
+HALF_COPIES: Final = {"fednova": 1, "ditto": 4, "scaffold": 4}
+
+
+def check_memory(memory: FunctionMemory, run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> None:
+    """Check that the functions can hold the run's model. Devices, browsers and sites have their own memory.
+
+    Raises:
+        InvalidRunInput: they cannot; the message names the settings that change this.
+    """
+    needs = [("server_memory_size", memory.server_mb, server_mb(spec, client), "publishing it")]
+    if run_input.functions:
+        causes = ", ".join(cause for cause, _ in _further_copies(run_input, spec, client))
+        work = f"training it with {causes}" if causes else "training it"
+        needs.insert(0, ("client_memory_size", memory.client_mb, client_mb(run_input, spec, client), work))
+    lacking = [(setting, size, needed, work) for setting, size, needed, work in needs if needed > size]
+    if not lacking:
+        return
+    reasons = "; ".join(
+        f"{work} needs at least {needed:,} MB, and {setting} is {size:,}" for setting, size, needed, work in lacking
+    )
+    if any(needed > limits.LAMBDA_MEMORY_MB for _, _, needed, _ in lacking):
+        remedy = f"expected a smaller model, because a Lambda function has at most {limits.LAMBDA_MEMORY_MB:,} MB"
+    else:
+        larger = " ".join(f"-c {setting}={_with_room(needed)}" for setting, _, needed, _ in lacking)
+        remedy = f"use a smaller model, or deploy with {larger} (docs/runs.md#large-models)"
+    raise InvalidRunInput(f"the model of task {spec.task!r} has {spec.parameters:,} parameters: {reasons}: {remedy}")
+
+
+def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> int:
+    """Return the least megabytes with which a function trains a client."""
+    return _megabytes(spec, CLIENT_COPIES + sum(copies for _, copies in _further_copies(run_input, spec, client)))
+
+
+def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
+    """Return the least megabytes of the other functions that hold the whole model.
+
+    Besides the global model, freezing takes the weights in LiteRT's order and the finished file, and evaluating the engine's weights.
+    """
+    copies = 2 if spec.frozen else 1 if spec.trainer is None else 0
+    return _megabytes(spec, 1 + _further_share(spec, client) + copies)
+
+
+def _further_copies(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> Iterator[tuple[str, float]]:
+    """Yield each reason for which a client needs more than with plain SGD, and how many copies of the model it adds."""
+    if not spec.plan:
+        yield "LiteRT", 2
+    if client.optimizer != "sgd":
+        yield f"client.optimizer {client.optimizer}", 1 if client.optimizer == "rmsprop" else 2
+    if client.momentum:
+        yield "client.momentum", 1
+    if client.example_privacy is not None:
+        yield "example_privacy", 5
+    elif client.clip_norm is not None:
+        yield "client.clip_norm", 1
+    sent_and_received = 2 * _further_share(spec, client)
+    if client.shared_moments:
+        yield "client.shared_moments", sent_and_received
+    elif client.strategy is not None and (copies := HALF_COPIES.get(client.strategy.name, 0) + sent_and_received):
+        yield f"strategy {client.strategy.name}", copies
+    if run_input.privacy is not None:
+        yield "privacy", 1
+    if run_input.secure_aggregation:
+        yield "secure_aggregation", 1.5  # at least six bytes for each parameter
+    elif run_input.update_format == "int8":
+        yield "update_format int8", 0.25
+
+
+def _further_share(spec: TaskSpec, client: ClientSettings) -> float:
+    """Return the size of the further tensors, in copies of the model."""
+    return spec.exchanged(client).parameters / max(1, spec.parameters) - 1
+
+
+def _megabytes(spec: TaskSpec, copies: float) -> int:
+    return RUNTIME_MB + ceil(copies * spec.model_bytes / limits.MIB)
+
+
+def _with_room(megabytes: int) -> int:
+    """Return a size to recommend: a quarter more, for examples and activations, in steps of 64 MB."""
+    return min(limits.LAMBDA_MEMORY_MB, 64 * ceil(1.25 * megabytes / 64))
