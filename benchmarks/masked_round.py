@@ -13,7 +13,7 @@ from typing import Any
 
 import edgetrain
 from benchmarks.reference_work import cohorts_of, options
-from benchmarks.round_federation import ReferenceClients, ReferenceTask
+from benchmarks.round_federation import ReferenceClients, task_of
 from benchmarks.round_reports import DROPPED, show
 from edgetrain.datasets.owners import numbered
 
@@ -34,7 +34,7 @@ def measure(file: Path, rounds: int, turns: int) -> dict[str, Any]:
         for secure in (False, True):
             before = used_until_now()
             found = edgetrain.simulate(
-                ReferenceTask(file),
+                task_of(file),
                 data=ReferenceClients(file),
                 rounds=rounds,
                 clients_per_round=len(cohorts[0]),

@@ -19,7 +19,7 @@ from pydantic import TypeAdapter
 
 from benchmarks.reference_work import cohorts_of, options
 from benchmarks.round import folder_of
-from benchmarks.round_federation import FIRST, LAST, Played, play, reference_cloud, reports
+from benchmarks.round_federation import FIRST, LAST, Played, play, reference_cloud, reports, task_of
 from benchmarks.round_reports import DROPPED
 from benchmarks.tables import Table, add_write_option
 from edgetrain import keys
@@ -42,7 +42,7 @@ AIM: Final = 0.85
 def profile(file: Path, rounds: int) -> dict[str, Any]:
     """Return the seconds of a round, by state and between states."""
     with reference_cloud(folder_of(file) / "cloud", file) as (connection, federation):
-        played = play(connection, federation, cohorts_of(file, rounds))
+        played = play(connection, federation, cohorts_of(file, rounds), task_of(file))
         functions = {state: _reported(connection, group) for state, group in log_groups(connection).items()}
         clients = [_client_work(federation, played.run_id, number) for number in range(1, rounds + 1)]
     whole, states = _median(played.seconds), _states(played)

@@ -1,20 +1,19 @@
 """Measure a whole round: the deployed state machine in the embedded cloud, on the reference work (`benchmarks.reference_work`).
 
-    python -m benchmarks.round [--data W1.npz] [--rounds 20] [--json]
+    python -m benchmarks.round [--network resnet8] [--rounds 20] [--json]
 
 A round's seconds are from SelectClients to the end of CloseRound in the execution's history: execution engine, functions, S3, ledger,
 checks and exact sums. Evaluation comes after and is not counted. Prepared files (deployment, program, data) stay under
 build/benchmarks/round/ for the next time. With `--json` there is one line on standard output, everything else goes to standard error.
 """
 
-import hashlib
 import time
 from importlib import metadata
 from pathlib import Path
 from typing import Any, Final
 
-from benchmarks.reference_work import HOME, cohorts_of, options
-from benchmarks.round_federation import init_seconds, play, reference_cloud
+from benchmarks.reference_work import HOME, cohorts_of, digest_of, options
+from benchmarks.round_federation import init_seconds, play, reference_cloud, task_of
 from benchmarks.round_reports import report, show
 from edgetrain.sdk.logs import log_groups
 
@@ -23,7 +22,7 @@ PACKAGES: Final = ("edgetrain", "ai-edge-litert", "numpy")
 
 def folder_of(file: Path) -> Path:
     """Return the folder for files prepared for this work."""
-    return HOME / hashlib.sha256(file.read_bytes()).hexdigest()[:16]
+    return HOME / digest_of(file)[:16]
 
 
 def measure(file: Path, rounds: int) -> dict[str, Any]:
@@ -32,7 +31,7 @@ def measure(file: Path, rounds: int) -> dict[str, Any]:
     cohorts = cohorts_of(file, rounds)
     with reference_cloud(folder_of(file) / "cloud", file) as (connection, federation):
         ready = time.perf_counter() - began
-        played = play(connection, federation, cohorts)
+        played = play(connection, federation, cohorts, task_of(file))
         cold = init_seconds(connection, log_groups(connection)["TrainClient"])
     versions = {name: metadata.version(name) for name in PACKAGES}
     return {

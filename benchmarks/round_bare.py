@@ -22,24 +22,31 @@ import numpy as np  # noqa: E402
 import numpy.typing as npt  # noqa: E402
 import tensorflow as tf  # noqa: E402
 
-from benchmarks.reference_work import BATCH, LEARNING_RATE, SHAPES, SIDE, Work  # noqa: E402
+from benchmarks.networks import resnet8  # noqa: E402
+from benchmarks.reference_work import BATCH, LEARNING_RATE, RESNET8, SHAPES, Work, weights_of  # noqa: E402
 from benchmarks.round_reports import print_report  # noqa: E402
 
 IMPORT_SECONDS = time.perf_counter() - BEGAN
 Float32 = npt.NDArray[np.float32]
-PARAMETERS = sum(int(np.prod(shape)) for shape in SHAPES)
 
 
 class Trainer:
-    """The network, with an SGD step that is traced once."""
+    """The work's network, with an SGD step that is traced once."""
 
-    def __init__(self) -> None:
+    def __init__(self, work: Work) -> None:
         tf.config.threading.set_intra_op_parallelism_threads(1)
         tf.config.threading.set_inter_op_parallelism_threads(1)
-        self._variables = [tf.Variable(tf.zeros(shape)) for shape in SHAPES]
-        images = tf.TensorSpec([None, SIDE, SIDE, 1], tf.float32)
+        if work.network == RESNET8:
+            model = resnet8.model()
+            self._variables = [weight.value for weight in model.weights]
+            self._learned = [weight.value for weight in model.trainable_weights]
+            self._logits = model
+        else:
+            self._variables = self._learned = [tf.Variable(tf.zeros(shape)) for shape in SHAPES]
+            self._logits = self._cnn
+        images = tf.TensorSpec([None, *work.x.shape[1:]], tf.float32)
         self._step = tf.function(self._descend, input_signature=[images, tf.TensorSpec([None], tf.int32)])
-        self._infer = tf.function(self._logits, input_signature=[images])
+        self._infer = tf.function(lambda x: self._logits(x, training=False), input_signature=[images])
 
     def train(self, weights: list[Float32], x: Float32, y: npt.NDArray[np.int32]) -> list[Float32]:
         """Train a client for one epoch in the order of its examples; return the new weights."""
@@ -60,7 +67,7 @@ class Trainer:
         for variable, value in zip(self._variables, weights, strict=True):
             variable.assign(value)
 
-    def _logits(self, x: Any) -> Any:
+    def _cnn(self, x: Any, *, training: bool) -> Any:  # noqa: ARG002 (called like a Keras model)
         kernel_1, bias_1, kernel_2, bias_2, dense_1, bias_3, dense_2, bias_4 = self._variables
         for kernel, bias in ((kernel_1, bias_1), (kernel_2, bias_2)):
             x = tf.nn.max_pool2d(tf.nn.relu(tf.nn.bias_add(tf.nn.conv2d(x, kernel, 1, "SAME"), bias)), 2, 2, "VALID")
@@ -69,25 +76,25 @@ class Trainer:
 
     def _descend(self, x: Any, y: Any) -> None:
         with tf.GradientTape() as tape:
-            losses = tf.nn.sparse_softmax_cross_entropy_with_logits(y, self._logits(x))
+            losses = tf.nn.sparse_softmax_cross_entropy_with_logits(y, self._logits(x, training=True))
             loss = tf.reduce_mean(losses)
-        for variable, gradient in zip(self._variables, tape.gradient(loss, self._variables), strict=True):
+        for variable, gradient in zip(self._learned, tape.gradient(loss, self._learned), strict=True):
             variable.assign_sub(LEARNING_RATE * gradient)
 
 
 @functools.cache
 def kept(file: str) -> tuple[Trainer, Work]:
-    """Return the process's trainer and data, created once (for the actors of `benchmarks.round_flower`)."""
-    return Trainer(), Work.read(Path(file))
+    """Return the process's trainer and data, created once."""
+    work = Work.read(Path(file))
+    return Trainer(work), work
 
 
-def tensors(memory: Any) -> list[Float32]:
+def tensors(memory: Any, work: Work) -> list[Float32]:
     """Return views of a flat model, tensor by tensor."""
     flat, views, at = np.frombuffer(memory, np.float32), [], 0
-    for shape in SHAPES:
-        size = int(np.prod(shape))
-        views.append(flat[at : at + size].reshape(shape))
-        at += size
+    for weight in work.weights:
+        views.append(flat[at : at + weight.size].reshape(weight.shape))
+        at += weight.size
     return views
 
 
@@ -103,10 +110,10 @@ def add_up(trainer: Trainer, work: Work, clients: list[int], model: list[Float32
 
 def helper(file: str, pipe: Connection, model: Any, total: Any) -> None:
     """Run the second process: train its part of each round, until it gets the signal to stop."""
-    trainer, work = Trainer(), Work.read(Path(file))
+    trainer, work = kept(file)
     pipe.send(True)
     while (clients := pipe.recv()) is not None:
-        add_up(trainer, work, clients, tensors(model), tensors(total))
+        add_up(trainer, work, clients, tensors(model, work), tensors(total, work))
         pipe.send(True)
 
 
@@ -122,12 +129,13 @@ def halves(work: Work, cohort: list[int]) -> tuple[list[int], list[int]]:
 def main(file: str, rounds: int) -> None:
     """Run the rounds and print the results."""
     context = multiprocessing.get_context("spawn")
-    model, mine, theirs = (RawArray("f", PARAMETERS) for _ in range(3))
+    parameters = sum(weight.size for weight in weights_of(Path(file)))
+    model, mine, theirs = (RawArray("f", parameters) for _ in range(3))
     pipe, end = context.Pipe()
     second = context.Process(target=helper, args=(file, end, model, theirs), daemon=True)
     second.start()
-    trainer, work = Trainer(), Work.read(Path(file))
-    shared = tensors(model)
+    trainer, work = kept(file)
+    shared = tensors(model, work)
     for view, initial in zip(shared, work.weights, strict=True):
         view[...] = initial
     pipe.recv()
@@ -136,10 +144,10 @@ def main(file: str, rounds: int) -> None:
         began = time.perf_counter()
         here, there = halves(work, cohort)
         pipe.send(there)
-        add_up(trainer, work, here, shared, tensors(mine))
+        add_up(trainer, work, here, shared, tensors(mine, work))
         pipe.recv()
         examples = sum(int(work.starts[client + 1] - work.starts[client]) for client in cohort)
-        for view, first, other in zip(shared, tensors(mine), tensors(theirs), strict=True):
+        for view, first, other in zip(shared, tensors(mine, work), tensors(theirs, work), strict=True):
             np.add(first, other, out=view)
             view /= np.float32(examples)
         seconds.append(time.perf_counter() - began)

@@ -1,6 +1,6 @@
 """Compare a whole round with other projects on the same work.
 
-    python -m benchmarks.round_beside [--peers bare flower] [--passes 3] [--json]
+    python -m benchmarks.round_beside [--network resnet8] [--peers bare flower] [--passes 3] [--json]
 
 Programs run alternately, each pass in a new process, with the same work file (`benchmarks.reference_work`). Other projects run in separate
 environments (`benchmarks.peers`), which the first use installs. For each program it prints the seconds of a round (by the program's own
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from benchmarks.peers import python_of
-from benchmarks.reference_work import options
+from benchmarks.reference_work import CNN, RESNET8, network_of, options
 from benchmarks.round import measure as play_ours
 from benchmarks.round_simulated import measure as simulate
 from benchmarks.tables import Table, add_write_option
@@ -34,8 +34,10 @@ PROGRAMS: Final[Mapping[str, tuple[str | None, str, tuple[str, ...]]]] = {
 }
 #: The deployed state machine in an embedded cloud, and the same steps without one.
 OURS: Final = ("ours", "simulated")
-#: `ratio` and `peak_mb` are those of the deployed state machine.
-AIMS: Final = {"ratio": 1.0, "simulated_ratio": 0.5, "peak_mb": 600.0}
+#: By network. `ratio` and `peak_mb` are those of the deployed state machine.
+AIMS: Final = {CNN: {"ratio": 0.9, "simulated_ratio": 0.45, "peak_mb": 600.0}, RESNET8: {"simulated_ratio": 0.6}}
+#: Network -> the name of its table's markers.
+TABLES: Final = {CNN: "round_beside", RESNET8: "round_resnet8"}
 
 
 def run(program: str, file: Path, rounds: int) -> dict[str, Any]:
@@ -63,10 +65,10 @@ def summary(passes: list[dict[str, Any]]) -> dict[str, Any]:
     }
 
 
-def show(results: Mapping[str, Mapping[str, Any]], page: Path | None) -> None:
+def show(results: Mapping[str, Mapping[str, Any]], network: str, page: Path | None) -> None:
     """Print the table."""
     table = Table(
-        "round_beside", "", "s/round", "ratio", "start to end, s", "CPU s", "peak MB", "accuracy", "loss after round 1"
+        TABLES[network], "", "s/round", "ratio", "start to end, s", "CPU s", "peak MB", "accuracy", "loss after round 1"
     )
     bound = results.get(BOUND, {}).get("seconds_per_round")
     for program, row in results.items():
@@ -82,6 +84,7 @@ def show(results: Mapping[str, Mapping[str, Any]], page: Path | None) -> None:
             f"{row['loss_round_1']:.4f}",
         )
     table.show(page)
+    print("aims:", ", ".join(f"{name} {aim:g}" for name, aim in AIMS[network].items()))
 
 
 def main() -> None:
@@ -100,10 +103,11 @@ def main() -> None:
         for program, passes in results_of.items():
             passes.append(run(program, arguments.data, arguments.rounds))
     results = {program: summary(passes) for program, passes in results_of.items()}
+    network = network_of(arguments.data)
     if arguments.json:
-        sys.stdout.write(json.dumps({"machine": platform.machine(), "aims": AIMS, "results": results}) + "\n")
+        sys.stdout.write(json.dumps({"machine": platform.machine(), "aims": AIMS[network], "results": results}) + "\n")
     else:
-        show(results, arguments.write)
+        show(results, network, arguments.write)
 
 
 if __name__ == "__main__":

@@ -14,18 +14,30 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 import numpy as np
 import numpy.typing as npt
 
+from benchmarks.networks import resnet8
 from benchmarks.peers import ROOT
-from benchmarks.reference_work import BATCH, CLASSES, CLIENTS, LEARNING_RATE, SIDE, Work
+from benchmarks.reference_work import (
+    BATCH,
+    CLASSES,
+    CLIENTS,
+    IMAGES,
+    LEARNING_RATE,
+    RESNET8,
+    SIDE,
+    Work,
+    digest_of,
+    network_of,
+    weights_of,
+)
 from edgetrain.cli.cloud import deploy_application, start_cloud, stop_cloud
 from edgetrain.contracts import ClientSettings, TensorSpec
 from edgetrain.datasets.owners import numbered
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.deployment.assembly import source_hash
-from edgetrain.sdk import data
 from edgetrain.sdk.client_data import import_clients
 from edgetrain.sdk.connection import Connection
 from edgetrain.sdk.federation import Federation, connect
-from edgetrain.sdk.programs import current_program, upload_program
+from edgetrain.sdk.programs import upload_program
 from edgetrain.sdk.runs import failure, read_run
 from edgetrain.stores.starting import StartedRun, start_or_resume
 from edgetrain.tasks.base import Examples, Task
@@ -83,8 +95,30 @@ class ReferenceTask(Task):
             ],
             name="reference_cnn",
         )
-        model.set_weights(Work.read(self._file).weights)
+        model.set_weights(weights_of(self._file))
         return model
+
+
+class ResNetTask(ReferenceTask):
+    """ResNet-8 on the same clients, with the file's initial weights."""
+
+    name: ClassVar[str] = "reference-resnet8"
+    title: ClassVar[str] = "Digits, 32x32x3, moved (work of the benchmarks)"
+    x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=IMAGES[RESNET8])
+
+    def models(self) -> "Mapping[str, Callable[[], keras.Model]]":
+        """Return the only model."""
+        return {RESNET8: self._resnet8}
+
+    def _resnet8(self) -> "keras.Model":
+        model = resnet8.model()
+        model.set_weights(weights_of(self._file))
+        return model
+
+
+def task_of(file: Path) -> ReferenceTask:
+    """Return the task of the work in a file."""
+    return ResNetTask(file) if network_of(file) == RESNET8 else ReferenceTask(file)
 
 
 class ReferenceClients(ClientSource):
@@ -97,7 +131,7 @@ class ReferenceClients(ClientSource):
 
     def description(self) -> Mapping[str, Any]:
         """Return the file's hash."""
-        return {"kind": self.kind, "sha256": data.sha256_of(self._file.read_bytes())}
+        return {"kind": self.kind, "sha256": digest_of(self._file)}
 
     def __len__(self) -> int:
         return CLIENTS + 1
@@ -123,33 +157,38 @@ class Played:
 
 
 @contextmanager
-def reference_cloud(folder: Path, file: Path) -> Iterator[tuple[Connection, Federation]]:
-    """Start an embedded cloud on `folder` with the work's program and data, which are created if they are missing.
-
-    The application is deployed again if its sources have changed.
-    """
+def deployed_cloud(folder: Path) -> Iterator[tuple[str, Connection]]:
+    """Start an embedded cloud on `folder`, and yield its endpoint. The application is deployed if it is missing or has changed."""
     running = start_cloud(folder, 0)
     try:
         connection, deployed, sources = Connection.embedded(running.endpoint), folder / "deployed.txt", source_hash()
         if not deployed.exists() or deployed.read_text() != sources:
             deploy_application(running.endpoint, only=STACKS, progress=_say)
             deployed.write_text(sources)
-        federation = connect(connection)
-        if current_program(federation.models, ReferenceTask.name) is None:
-            _build_apart(running.endpoint, file)
-        import_clients(federation, ReferenceTask(file), ReferenceClients(file))
-        yield connection, federation
+        yield running.endpoint, connection
     finally:
         stop_cloud(folder)
 
 
-def play(connection: Connection, federation: Federation, cohorts: npt.NDArray[np.int64]) -> Played:
+@contextmanager
+def reference_cloud(folder: Path, file: Path) -> Iterator[tuple[Connection, Federation]]:
+    """Start such a cloud with the work's program and data. The program is built again whenever the sources have changed."""
+    with deployed_cloud(folder) as (endpoint, connection):
+        federation, task, built, sources = connect(connection), task_of(file), folder / "built.txt", source_hash()
+        if not built.exists() or built.read_text() != sources:
+            _build_apart(endpoint, file)
+            built.write_text(sources)
+        import_clients(federation, task, ReferenceClients(file))
+        yield connection, federation
+
+
+def play(connection: Connection, federation: Federation, cohorts: npt.NDArray[np.int64], task: Task) -> Played:
     """Run a round with each of these cohorts ([rounds, clients], numbers of clients)."""
     names = [[numbered(index) for index in cohort] for cohort in cohorts.tolist()]
     started = start_or_resume(
         federation,
         {
-            "task": ReferenceTask.name,
+            "task": task.name,
             "rounds": len(names),
             "clients_per_round": len(names[0]),
             "min_clients": len(names[0]),
@@ -157,7 +196,7 @@ def play(connection: Connection, federation: Federation, cohorts: npt.NDArray[np
             "max_concurrency": AT_ONCE,
         },
     )
-    _wait(federation, started)
+    wait_for(federation, started)
     pages = connection.client("stepfunctions").get_paginator("get_execution_history")
     history = [event for page in pages.paginate(executionArn=started.execution_arn) for event in page["events"]]
     document = read_run(federation, started.run_id)
@@ -175,7 +214,7 @@ def _seconds(history: Sequence[Mapping[str, Any]]) -> list[float]:
     return durations
 
 
-def _wait(federation: Federation, started: StartedRun) -> None:
+def wait_for(federation: Federation, started: StartedRun) -> None:
     """Wait for the run to end. Following it would read each round's records, which would add load to the measured cloud."""
     while True:
         execution = federation.executions.describe(started.execution_arn)
@@ -195,7 +234,7 @@ def _build_apart(endpoint: str, file: Path) -> None:
 def _build(endpoint: str, file: Path) -> None:
     from edgetrain.tasks.compiler.building import build_program
 
-    built = build_program(ReferenceTask(file), progress=_say)
+    built = build_program(task_of(file), progress=_say)
     upload_program(connect(Connection.embedded(endpoint)).models, built.task, built.program_id, built.files)
 
 

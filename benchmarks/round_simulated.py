@@ -1,6 +1,6 @@
 """The reference work without a cloud: `edgetrain.simulate` runs the deployed steps on this machine.
 
-    python -m benchmarks.round_simulated [--data W1.npz] [--rounds 20] [--json]
+    python -m benchmarks.round_simulated [--network resnet8] [--rounds 20] [--json]
 
 A round's seconds are from the selection of its clients to its model, according to its record. The training program is built once and
 cached.
@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import edgetrain
 from benchmarks.reference_work import cohorts_of, options
-from benchmarks.round_federation import ReferenceClients, ReferenceTask
+from benchmarks.round_federation import ReferenceClients, task_of
 from benchmarks.round_reports import report, show
 from edgetrain.datasets.owners import numbered
 
@@ -25,7 +25,7 @@ def measure(file: Path, rounds: int) -> dict[str, Any]:
     began = time.perf_counter()
     cohorts = [[numbered(index) for index in cohort] for cohort in cohorts_of(file, rounds).tolist()]
     simulation = edgetrain.simulate(
-        ReferenceTask(file),
+        task_of(file),
         data=ReferenceClients(file),
         rounds=rounds,
         clients_per_round=len(cohorts[0]),
