@@ -22,6 +22,7 @@ from edgetrain.federated.bounds import BLOCK, bound_of, check_kept, check_norm, 
 from edgetrain.federated.headers import ByteSource, Header, check_tensors, read_header
 from edgetrain.federated.large_numbers import count_of, places, split, unit_of
 from edgetrain.federated.weights import CHUNK, ParameterReader, chunks
+from edgetrain.support.at_once import map_at_once
 
 #: 1.5 * 2^52. Added to a float64 of magnitude below 2^51 it rounds half to even and leaves the integer in the low bits.
 MAGIC: Final = np.float64(1.5 * 2.0**52)
@@ -240,8 +241,7 @@ def open_updates(
         except ObjectNotFound as error:
             return UpdateMissing(f"its sealed version is gone: {error}", client=update.client)
 
-    with ThreadPoolExecutor(at_once) as pool:
-        judged = list(pool.map(judge, updates))
+    judged = map_at_once(judge, updates, at_once)
     opened = [verdict for verdict in judged if not isinstance(verdict, UpdateRefused)]
     return opened, [verdict for verdict in judged if isinstance(verdict, UpdateRefused)]
 

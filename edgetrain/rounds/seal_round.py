@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Collection
-from concurrent.futures import ThreadPoolExecutor
 
 from edgetrain import keys
 from edgetrain.contracts import (
@@ -34,6 +33,7 @@ from edgetrain.rounds.site_rounds import missing_updates, site_store, terms_for
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.stores.site_work import outcomes_of
+from edgetrain.support.at_once import map_at_once
 
 #: Concurrent requests, one for each client. Each mostly waits for a few milliseconds.
 REQUESTS_AT_ONCE = 16
@@ -79,8 +79,7 @@ def _seal(stores: RoundStores, request: RoundRequest, now: float) -> SealedRound
     refused += without_seeds
     stores.measures.add("SealRoundAccepted", len(accepted))
     standing = set(stores.ledger.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        list(pool.map(stores.ledger.put_refusal, [refusal for refusal in refused if refusal not in standing]))
+    map_at_once(stores.ledger.put_refusal, [one for one in refused if one not in standing], REQUESTS_AT_ONCE)
     sealed = SealedRound(
         run_id=run.run_id,
         round=request.round,
@@ -160,8 +159,8 @@ def _sort_out(
         """Return the decision on a device, or None if it has dropped out, which does not count against it."""
         return ticket.refusal if ticket.receipt is None else checked(ticket.receipt, None)
 
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE if stores.runs.ahead else 1) as pool:
-        judged = [*pool.map(judge, cohort.clients), *pool.map(judge_device, tickets)]
+    at_once = REQUESTS_AT_ONCE if stores.runs.ahead else 1
+    judged = [*map_at_once(judge, cohort.clients, at_once), *map_at_once(judge_device, tickets, at_once)]
     accepted = [verdict for verdict in judged if isinstance(verdict, Receipt)]
     return accepted, [verdict for verdict in judged if isinstance(verdict, Refusal)]
 

@@ -130,6 +130,10 @@ class ObjectStore(Protocol):
         ...
 
 
+class PrivateStore:
+    """Marks a store that only this program uses, such as its temporary folder. It is trusted like the program's memory."""
+
+
 def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
     """Read and validate the JSON object under `key`.
 
@@ -141,14 +145,14 @@ def read_record(store: ObjectStore, key: str, kind: type[Record]) -> Record:
 
 
 def read_verified(store: ObjectStore, key: str, sha256: str) -> bytes:
-    """Return the whole object after checking its SHA-256.
+    """Return the whole object after checking its SHA-256, unless it is from a `PrivateStore`.
 
     Raises:
         ObjectNotFound: there is none.
         DataInvalid: the checksum differs from the recorded one.
     """
     body = store.get(key)
-    if hashlib.sha256(body).hexdigest() != sha256:
+    if not isinstance(store, PrivateStore) and hashlib.sha256(body).hexdigest() != sha256:
         raise DataInvalid(f"{key}: the stored content does not match the recorded SHA-256 {sha256}")
     return body
 

@@ -1,16 +1,17 @@
 """A bucket as a folder, for simulated runs. Objects are files; write-once objects are never replaced."""
 
 import hashlib
+import io
 import os
+import secrets
 import shutil
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Written
+from edgetrain.stores.base import ListedObject, PrivateStore, StoredObject, StoredVersion, Written
 from edgetrain.support.pieces import Body, buffers_of
 
 #: The only version: a folder keeps no earlier ones.
@@ -24,20 +25,23 @@ class FolderStore:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
+        #: Paths are joined as text where each round passes: `Path` takes longer than reading a record.
+        self._prefix = f"{folder}/"
         self._digests: dict[str, str] = {}
         folder.mkdir(parents=True, exist_ok=True)
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
         """See `ObjectStore`."""
         try:
-            return (self._folder / key).read_bytes()
+            with io.FileIO(self._prefix + key) as file:
+                return file.readall()
         except FileNotFoundError as error:
             raise ObjectNotFound(f"{self._folder / key} does not exist") from error
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         """See `ObjectStore`."""
         try:
-            size = (self._folder / key).stat().st_size
+            size = os.stat(self._prefix + key).st_size  # noqa: PTH116
             if key not in self._digests:
                 with (self._folder / key).open("rb") as file:
                     self._digests[key] = hashlib.file_digest(file, "sha256").hexdigest()
@@ -51,7 +55,7 @@ class FolderStore:
 
     def open(self, key: str, *, version_id: str, size: int) -> "FileSource":
         """See `ObjectStore`."""
-        return FileSource(self._folder / key, size)
+        return FileSource(self._prefix + key, size)
 
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         """See `ObjectStore`."""
@@ -62,15 +66,14 @@ class FolderStore:
 
     def put(self, key: str, body: bytes, *, content_type: str = "") -> StoredObject:
         """See `ObjectStore`."""
-        fresh = self._fresh(key)
-        fresh.write_bytes(body)
+        writer = self.writer(key)
+        writer.write(body)
         self._digests.pop(key, None)
-        fresh.replace(self._folder / key)
-        return StoredObject(key, VERSION, hashlib.sha256(body).hexdigest(), len(body))
+        return writer.overwrite()
 
     def writer(self, key: str) -> "FileWriter":
         """See `ObjectStore`."""
-        return FileWriter(self._fresh(key), self._folder / key, key, self.know)
+        return FileWriter(self._prefix + key, key, self.know)
 
     def keys(self, prefix: str) -> Iterator[str]:
         """See `ObjectStore`."""
@@ -98,21 +101,17 @@ class FolderStore:
         shutil.rmtree(self._folder / prefix, ignore_errors=True)
         self._digests = {key: digest for key, digest in self._digests.items() if not key.startswith(prefix)}
 
-    def _fresh(self, key: str) -> Path:
-        """Return a new file's path in the folder of `key`."""
-        folder = (self._folder / key).parent
-        folder.mkdir(parents=True, exist_ok=True)
-        handle, name = tempfile.mkstemp(dir=folder, prefix=".")
-        os.close(handle)
-        return Path(name)
+
+class PrivateFolder(FolderStore, PrivateStore):
+    """A temporary folder that only this program and its processes use."""
 
 
 class FileSource:
     """A file that is read by ranges."""
 
-    def __init__(self, path: Path, size: int) -> None:
+    def __init__(self, path: str, size: int) -> None:
         self.size = size
-        self._file = path.open("rb", buffering=0)
+        self._file = io.FileIO(path)
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
         """Fill `buffer` from byte `offset`.
@@ -127,10 +126,17 @@ class FileSource:
 class FileWriter:
     """`ObjectWriter` for a file, which gets its name once it is complete."""
 
-    def __init__(self, fresh: Path, path: Path, key: str, know: Callable[[str, str], None]) -> None:
+    def __init__(self, path: str, key: str, know: Callable[[str, str], None]) -> None:
         """`know` receives the key and the SHA-256 of the stored file."""
-        self._fresh, self._path, self._key, self._know = fresh, path, key, know
-        self._file, self._digest = fresh.open("wb", buffering=0), hashlib.sha256()
+        self._path, self._key, self._know = path, key, know
+        folder = path.rpartition("/")[0]
+        self._fresh = f"{folder}/.{secrets.token_hex(8)}"
+        try:
+            self._file = _created(self._fresh)
+        except FileNotFoundError:
+            Path(folder).mkdir(parents=True, exist_ok=True)
+            self._file = _created(self._fresh)
+        self._digest = hashlib.sha256()
 
     def write(self, piece: bytes | bytearray | memoryview) -> None:
         """See `ObjectWriter`."""
@@ -140,7 +146,7 @@ class FileWriter:
             while rest:  # the system may write only a part, and reports the reason at the next attempt
                 rest = rest[self._file.write(rest) :]
         except OSError as error:
-            raise OSError(error.errno, f"cannot be written: {error.strerror}", str(self._path)) from error
+            raise OSError(error.errno, f"cannot be written: {error.strerror}", self._path) from error
 
     def restart(self) -> None:
         """See `ObjectWriter`."""
@@ -157,20 +163,35 @@ class FileWriter:
 
     def store(self) -> Written:
         """Give the file its name, unless another file has it: then return that one."""
-        self._file.close()
+        size = self._close()
         try:
             os.link(self._fresh, self._path)
         except FileExistsError:
-            winner = FolderStore(self._path.parent).find(self._path.name)
+            winner = FolderStore(Path(self._path).parent).find(Path(self._path).name)
             assert winner is not None, "the file existed a moment ago"  # noqa: S101
             return Written(replace(winner, key=self._key), created=False)
         finally:
-            self._fresh.unlink()
-        stored = StoredObject(self._key, VERSION, self._digest.hexdigest(), self._path.stat().st_size)
+            os.unlink(self._fresh)  # noqa: PTH108
+        stored = StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
         self._know(stored.key, stored.sha256)
         return Written(stored, created=True)
+
+    def overwrite(self) -> StoredObject:
+        """Give the file its name, in place of any file that has it."""
+        size = self._close()
+        Path(self._fresh).replace(self._path)
+        return StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
 
     def abort(self) -> None:
         """See `ObjectWriter`."""
         self._file.close()
-        self._fresh.unlink(missing_ok=True)
+        Path(self._fresh).unlink(missing_ok=True)
+
+    def _close(self) -> int:
+        with self._file:
+            return self._file.tell()
+
+
+def _created(path: str) -> io.FileIO:
+    """Create a file that only its owner may read."""
+    return io.FileIO(path, "x", opener=lambda name, flags: os.open(name, flags, 0o600))

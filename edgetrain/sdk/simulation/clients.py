@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager, nullcontext
 from functools import partial
+from itertools import cycle
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -17,7 +18,7 @@ from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.runtime.trainers.program import load_program
-from edgetrain.stores.folder import FolderStore
+from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_ledger import MemoryLedger
 from edgetrain.tasks.silence import quiet
 
@@ -26,13 +27,19 @@ PATIENCE_SECONDS: Final = 1e9
 THREADS: Final = "OMP_NUM_THREADS"
 #: The run's document has all refusals.
 MOST_NOTES: Final = 5
+#: Batches that take less are sent to a process together, because sending one takes two milliseconds.
+SHORT_SECONDS: Final = 0.04
 #: The training program of this process.
 PROGRAMS: Final = Programs(load_program)
 
 
-def folder_stores(folder: Path, ledger: MemoryLedger) -> RoundStores:
-    """Return stores below a folder, with a ledger in memory. Simulations have no devices, and therefore no tickets."""
-    data, runs, models = (FolderStore(folder / name) for name in ("data", "runs", "models"))
+def folder_stores(folder: Path, ledger: MemoryLedger, *, is_private: bool = False) -> RoundStores:
+    """Return stores below a folder, with a ledger in memory. Simulations have no devices, and therefore no tickets.
+
+    `is_private`: the folder is a temporary one that only this simulation uses.
+    """
+    kind = PrivateFolder if is_private else FolderStore
+    data, runs, models = (kind(folder / name) for name in ("data", "runs", "models"))
     return RoundStores(data, runs, models, ledger, tickets=cast("Any", None), is_simulated=True)
 
 
@@ -58,7 +65,8 @@ def training(
     ledger, runs = cast("MemoryLedger", stores.ledger), cast("FolderStore", stores.runs)
     from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
 
-    cores, told = os.cpu_count() or 1, set[str]()
+    cores, told, are_short = os.cpu_count() or 1, set[str](), False
+    work = partial(_train, folder, isinstance(runs, PrivateFolder), trainer_notes is not None)
     # Otherwise a trainer's framework would start a thread for each core in each process.
     threads = (
         {THREADS: os.environ.get(THREADS) or str(max(1, cores // (processes or cores)))} if trainer_notes else None
@@ -66,10 +74,11 @@ def training(
     with ProcessPoolExecutor(processes or cores, env=threads) as pool, _naming_deaths():
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
-            for receipts, refusals in pool.map(
-                partial(_train, folder, trainer_notes is not None, cohort.run_id, cohort.round), batches
-            ):
+            nonlocal are_short
+            sent, seconds = joined(batches, processes or cores) if are_short else batches, 0.0
+            for receipts, refusals in pool.map(partial(work, cohort.run_id, cohort.round), sent):
                 for receipt in receipts:
+                    seconds += receipt.seconds or 0.0
                     runs.know(receipt.key, receipt.sha256)
                     ledger.put_receipt(receipt)
                 for refusal in refusals:
@@ -77,8 +86,17 @@ def training(
                     if trainer_notes is not None and refusal.message not in told and len(told) < MOST_NOTES:
                         told.add(refusal.message)
                         trainer_notes(f"Client {refusal.client} is refused in round {cohort.round}: {refusal.message}")
+            are_short = seconds < SHORT_SECONDS * len(batches)
 
         yield train
+
+
+def joined(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
+    """Join batches to at most `most`. They come largest first, so they are dealt back and forth."""
+    groups: list[list[str]] = [[] for _ in batches[:most]]
+    for group, batch in zip(cycle([*groups, *reversed(groups)]), batches):
+        group.extend(batch.clients)
+    return [ClientBatch(index=index, clients=tuple(group)) for index, group in enumerate(groups)]
 
 
 @contextmanager
@@ -95,7 +113,7 @@ def _naming_deaths() -> Iterator[None]:
 
 
 def _train(
-    folder: Path, is_trainer: bool, run_id: str, number: int, batch: ClientBatch
+    folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch
 ) -> tuple[list[Receipt], list[Refusal]]:
     """Train a batch as TrainClient does. Return what it wrote into the ledger."""
     ledger = MemoryLedger()
@@ -103,5 +121,5 @@ def _train(
     request = TrainClientRequest(run_id=run_id, round=number, batch=batch, deadline=deadline)
     logging.getLogger(train_client.__module__).setLevel(logging.ERROR)  # the ledger has the refusals
     with nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
-        train_client(SharedStores(folder_stores(folder, ledger)), PROGRAMS, request)
+        train_client(SharedStores(folder_stores(folder, ledger, is_private=is_private)), PROGRAMS, request)
     return list(ledger.receipt_rows.values()), list(ledger.refusal_rows.values())

@@ -123,7 +123,9 @@ def simulate(
         run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"
         built = build_for(chosen, source, model, reporter.note)  # before anything is written
         place = kept or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
-        stores = replace(folder_stores(place, MemoryLedger()), keeper=Keeper(new_key(), MemoryAnswers()))
+        stores = replace(
+            folder_stores(place, MemoryLedger(), is_private=not kept), keeper=Keeper(new_key(), MemoryAnswers())
+        )
         tidy = None if kept else TidyFolder(place / "runs")
         stores = stores if tidy is None else replace(stores, runs=tidy)
         federation = federation_of(stores)

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from edgetrain import keys
 from edgetrain.stores.base import StoredObject
-from edgetrain.stores.folder import FolderStore
+from edgetrain.stores.folder import FolderStore, PrivateFolder
 
 
-class TidyFolder(FolderStore):
+class TidyFolder(PrivateFolder):
     """Deletes the tensors that no later round reads. The records of finished rounds move to memory, for the result and its report."""
 
     def __init__(self, folder: Path) -> None:

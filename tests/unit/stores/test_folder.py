@@ -7,7 +7,9 @@ import io
 import pytest
 
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.stores.folder import FolderStore
+from edgetrain.stores.base import read_verified
+from edgetrain.stores.folder import FolderStore, PrivateFolder
+from edgetrain.support.pieces import Pieces
 
 
 @pytest.fixture
@@ -41,6 +43,25 @@ def test_a_file_in_pieces_is_there_once_it_is_whole(store):
     left = store.writer("left")
     left.abort()
     assert list(store.keys("")) == ["whole"]
+
+
+def test_pieces_become_one_file_that_only_its_owner_reads(store, tmp_path):
+    stored = store.put_once("a/b/c", Pieces([b"o", b"ne"])).stored
+    assert (store.get("a/b/c"), stored.size, stored.sha256) == (b"one", 3, hashlib.sha256(b"one").hexdigest())
+    assert (tmp_path / "bucket/a/b/c").stat().st_mode & 0o777 == 0o600
+
+
+def test_a_replaced_file_has_its_new_checksum(store):
+    store.put_once("a", b"one")
+    assert store.put("a", b"other") == store.find("a")
+    assert store.find("a").sha256 == hashlib.sha256(b"other").hexdigest()
+
+
+def test_only_a_private_folder_is_read_without_hashing(store, tmp_path):
+    store.put_once("a", b"one")
+    assert read_verified(PrivateFolder(tmp_path / "bucket"), "a", "0" * 64) == b"one"
+    with pytest.raises(DataInvalid, match="does not match"):
+        read_verified(store, "a", "0" * 64)
 
 
 def test_ranges_and_keys(store):

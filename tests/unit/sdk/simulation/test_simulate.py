@@ -9,10 +9,12 @@ import pytest
 
 import edgetrain
 from edgetrain import keys
-from edgetrain.errors import UsageError
+from edgetrain.contracts import ClientBatch
+from edgetrain.errors import QuorumNotReached, UsageError
 from edgetrain.federated.weights import decode
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data import Split
+from edgetrain.sdk.simulation import clients
 from edgetrain.stores.folder import FolderStore
 
 INPUT = {"rounds": 2, "clients_per_round": 4, "client": {"epochs": 1}}
@@ -45,6 +47,32 @@ def test_the_same_input_gives_the_same_model_on_any_number_of_processors(simulat
     again = edgetrain.simulate("digits", data=DATA, seed=5, processes=1, **INPUT)
     for name, array in simulated[1].weights.items():
         np.testing.assert_array_equal(again.weights[name], array)
+
+
+def test_short_batches_are_joined_and_give_the_same_model(simulated, monkeypatch):
+    joins, joined = [], clients.joined
+    monkeypatch.setattr(clients, "joined", lambda *given: joins.append(joined(*given)) or joins[-1])
+    for seconds, expected in ((0, []), (1e9, [1])):
+        monkeypatch.setattr(clients, "SHORT_SECONDS", seconds)
+        again = edgetrain.simulate("digits", data=DATA, seed=5, processes=1, **INPUT)
+        assert [len(batches) for batches in joins] == expected, "the first round shows how long they take"
+        for name, array in simulated[1].weights.items():
+            np.testing.assert_array_equal(again.weights[name], array)
+
+
+@pytest.mark.parametrize(("most", "expected"), [(1, ["abcde"]), (2, ["ade", "bc"]), (9, list("abcde"))])
+def test_batches_are_dealt_back_and_forth(most, expected):
+    batches = [ClientBatch(index=index, clients=(name,)) for index, name in enumerate("abcde")]
+    assert ["".join(batch.clients) for batch in clients.joined(batches, most)] == expected
+
+
+def test_a_file_that_changes_in_a_users_folder_is_noticed(tmp_path):
+    def change(_round):
+        for file in (tmp_path / "data").rglob("clients/*.safetensors"):
+            file.write_bytes(file.read_bytes()[:-4] + b"\x01\x00\x00\x00" * 2)
+
+    with pytest.raises(QuorumNotReached, match=r"round 2: .* does not match the recorded SHA-256"):
+        edgetrain.simulate("digits", data=DATA, folder=tmp_path, processes=1, on_round=change, **INPUT)
 
 
 def test_fedprox_is_fedavg_with_the_proximal_term(simulated):
