@@ -30,6 +30,8 @@ PATIENT: Final = Config(
     read_timeout=60,
     retries={"mode": "standard", "total_max_attempts": 5},
     max_pool_connections=32,
+    # The stores build all requests, and the services check them. botocore's own check takes a twentieth of a request's time.
+    parameter_validation=False,
     # Every put has a checksum in a signed header. Without TLS botocore would hash the body a second time.
     s3={"payload_signing_enabled": False},
     # Models and data are compared with the SHA-256 in their records. botocore would hash them once more.

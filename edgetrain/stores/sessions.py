@@ -77,10 +77,11 @@ def acting(client: Any, keys: ReadOnlyCredentials) -> Any:
 def shared_session(own: Session) -> Session:
     """Return a botocore session for clients that can sign only within `acting`; any other call raises LookupError.
 
-    It reuses the service descriptions that `own` has read.
+    It reuses the service descriptions that `own` has read, and parses responses as `own` does.
     """
     session = Session()
-    session.register_component("data_loader", own.get_component("data_loader"))
+    for name in ("data_loader", "response_parser_factory"):
+        session.register_component(name, own.get_component(name))
     session.register_component("credential_provider", CredentialResolver([_ActingProvider()]))
     return session
 

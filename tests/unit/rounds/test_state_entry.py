@@ -14,10 +14,12 @@ from urllib.parse import parse_qsl, urlsplit
 import boto3
 import pytest
 from botocore.awsrequest import AWSResponse
+from botocore.utils import parse_timestamp
 from pydantic import ValidationError
 
 from edgetrain import limits
 from edgetrain.contracts import RoundRequest, SealedReply
+from edgetrain.lambda_entry.descriptions import timestamp_of
 from edgetrain.lambda_entry.state_entry import SUMMING, AssumedClients, round_stores, serve_state
 from edgetrain.stores.s3 import S3ObjectStore
 
@@ -189,3 +191,10 @@ def test_handlers_that_train_import_no_tensorflow() -> None:
     assert TRAINING <= STATES
     found = modules_of(TRAINING)
     assert not {"tensorflow", "keras", "sklearn", "typer", "aws_cdk"} & found
+
+
+@pytest.mark.parametrize(
+    "value", ["Sun, 27 Dec 2026 05:14:36 GMT", "2026-12-27 05:14:36 GMT", "2026-12-27T05:14:36.250Z", 1798348476.25]
+)
+def test_times_in_responses_are_botocores(value: Any) -> None:
+    assert timestamp_of(value) == parse_timestamp(value)
