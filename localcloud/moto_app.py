@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any, Final
 
 from localcloud.place import ACCOUNT, PARTITION, REGION
+from localcloud.service_models import LeanFiles
 from localcloud.wsgi import Environ, StartResponse
 
 MANAGED_POLICIES: Final = "MOTO_IAM_LOAD_MANAGED_POLICIES"
@@ -84,6 +85,7 @@ def _look_up_once() -> None:
     from moto.core.base_backend import AccountSpecificBackend
 
     loader = loaders.create_loader()
+    loader.file_loader = LeanFiles()
     utils.create_loader = lambda: loader
     AccountSpecificBackend.get_session()._session.register_component("data_loader", loader)
     responses.method_names_from_class = cache(utils.method_names_from_class)

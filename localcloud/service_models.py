@@ -1,11 +1,15 @@
 """Validate requests against botocore's service models, with AWS's error messages."""
 
+import gzip
+import json
 import re
+import sys
 from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache
+from pathlib import Path
 from typing import Any, Final
 
-from botocore.loaders import Loader, create_loader
+from botocore.loaders import JSONFileLoader, Loader, create_loader
 from botocore.model import ServiceModel
 
 from localcloud.json_api import invalid
@@ -26,10 +30,31 @@ TYPES: Final[dict[str, tuple[type, ...]]] = {
 }
 
 
+class LeanFiles(JSONFileLoader):
+    """Reads botocore's files without their documentation, into plain dicts that share equal texts, which halves their memory."""
+
+    def load_file(self, file_path: str) -> Any:
+        """Return the content of the file with this path and the suffix `.json` or `.json.gz`, or None if there is none."""
+        for suffix, decode in ((".json", bytes), (".json.gz", gzip.decompress)):
+            if (path := Path(file_path + suffix)).is_file():
+                return json.loads(decode(path.read_bytes()), object_pairs_hook=_lean)
+        return None
+
+
+def _lean(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Return an object with empty documentation: botocore requires the key in places. A member of that name is an object, and stays."""
+    return {
+        name: ("" if name == "documentation" else sys.intern(value)) if isinstance(value, str) else value
+        for name, value in pairs
+    }
+
+
 @cache
 def model_loader() -> Loader:
     """Return the loader that all clients of this process share: each would otherwise parse its service's model again."""
-    return create_loader()
+    loader = create_loader()
+    loader.file_loader = LeanFiles()
+    return loader
 
 
 @lru_cache(maxsize=16)

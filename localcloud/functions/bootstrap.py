@@ -97,11 +97,10 @@ def serve_function() -> None:
 
 def serve_forks(orders: socket.socket) -> None:
     """Fork, and wait for forks, as ordered. Returns in the forks only."""
-    gc.disable()  # one collection after the imports is enough
+    gc.disable()  # a collection would leave gaps in shared pages, and each fork would copy the pages to fill them
     for name in os.environ.pop(PRELOADED, "").split():
         with contextlib.suppress(Exception):  # the function that imports it will report the error
             importlib.import_module(name)
-    gc.collect()
     gc.freeze()
     gc.enable()
     while True:

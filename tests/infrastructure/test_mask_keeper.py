@@ -63,7 +63,7 @@ def test_four_steps_ask_it_and_clients_can_encrypt(settled: Assembly, aws: Assem
         name: len(function["Properties"]["Layers"]) - len(before[name]["Properties"]["Layers"])
         for name, function in functions.items()
     }
-    assert {name for name, count in more.items() if count} == {"TrainClientFunction"}
+    assert {name for name, count in more.items() if count} == {"TrainClientFunction", "EvaluateModelFunction"}
 
 
 def test_a_keeper_in_another_account(tmp_path: Path) -> None:
