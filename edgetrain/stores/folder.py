@@ -6,6 +6,7 @@ import os
 import secrets
 import shutil
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -16,6 +17,7 @@ from edgetrain.support.pieces import Body, buffers_of
 
 #: The only version: a folder keeps no earlier ones.
 VERSION: Final = "1"
+RECORD: Final = ".json"
 
 
 class FolderStore:
@@ -73,7 +75,11 @@ class FolderStore:
 
     def writer(self, key: str) -> "FileWriter":
         """See `ObjectStore`."""
-        return FileWriter(self._prefix + key, key, self.know)
+        path = self._prefix + key
+        folder = path.rpartition("/")[0]
+        if not os.path.isdir(folder):  # noqa: PTH112
+            Path(folder).mkdir(parents=True, exist_ok=True)
+        return FileWriter(self._open_new(key, f"{folder}/.{secrets.token_hex(8)}"), path, key, self.know)
 
     def keys(self, prefix: str) -> Iterator[str]:
         """See `ObjectStore`."""
@@ -101,9 +107,39 @@ class FolderStore:
         shutil.rmtree(self._folder / prefix, ignore_errors=True)
         self._digests = {key: digest for key, digest in self._digests.items() if not key.startswith(prefix)}
 
+    def _open_new(self, key: str, path: str) -> io.FileIO:
+        """Open a file at `path` that will become the object `key`. Only its owner may read it."""
+        return io.FileIO(path, "x", opener=lambda name, flags: os.open(name, flags, 0o600))
+
 
 class PrivateFolder(FolderStore, PrivateStore):
-    """A temporary folder that only this program and its processes use."""
+    """A temporary folder that only this program and its processes use.
+
+    It can reuse files: overwriting one takes a third of the time of creating another and deleting the first.
+    """
+
+    def recycle(self, prefix: str) -> None:
+        """Delete as `forget` does, but keep the files, except records, for objects in later folders of the same name."""
+        spares = self._spares_for(prefix)
+        Path(spares).mkdir(parents=True, exist_ok=True)
+        with suppress(FileNotFoundError), os.scandir(self._prefix + prefix) as entries:
+            for entry in entries:
+                if not entry.name.endswith(RECORD):
+                    os.rename(entry.path, f"{spares}/{entry.inode()}")  # noqa: PTH104
+        self.forget(prefix)
+
+    def _open_new(self, key: str, path: str) -> io.FileIO:
+        if not key.endswith(RECORD):
+            with suppress(FileNotFoundError), os.scandir(self._spares_for(key)) as spares:
+                for spare in spares:
+                    with suppress(FileNotFoundError):  # another process has taken it
+                        os.rename(spare.path, path)  # noqa: PTH104
+                        return io.FileIO(path, "r+")
+        return super()._open_new(key, path)
+
+    def _spares_for(self, key: str) -> str:
+        """Return the folder with spare files for a key. It is outside this store's folder, so they are not objects."""
+        return f"{self._folder}.spare/{key.rpartition('/')[0].rpartition('/')[2]}"
 
 
 class FileSource:
@@ -126,17 +162,10 @@ class FileSource:
 class FileWriter:
     """`ObjectWriter` for a file, which gets its name once it is complete."""
 
-    def __init__(self, path: str, key: str, know: Callable[[str, str], None]) -> None:
-        """`know` receives the key and the SHA-256 of the stored file."""
+    def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
+        """`fresh` is overwritten from its beginning, and gets the name `path`. `know` receives the key and the stored file's SHA-256."""
         self._path, self._key, self._know = path, key, know
-        folder = path.rpartition("/")[0]
-        self._fresh = f"{folder}/.{secrets.token_hex(8)}"
-        try:
-            self._file = _created(self._fresh)
-        except FileNotFoundError:
-            Path(folder).mkdir(parents=True, exist_ok=True)
-            self._file = _created(self._fresh)
-        self._digest = hashlib.sha256()
+        self._file, self._fresh, self._digest = fresh, str(fresh.name), hashlib.sha256()
 
     def write(self, piece: bytes | bytearray | memoryview) -> None:
         """See `ObjectWriter`."""
@@ -189,9 +218,7 @@ class FileWriter:
 
     def _close(self) -> int:
         with self._file:
-            return self._file.tell()
-
-
-def _created(path: str) -> io.FileIO:
-    """Create a file that only its owner may read."""
-    return io.FileIO(path, "x", opener=lambda name, flags: os.open(name, flags, 0o600))
+            size = self._file.tell()
+            if os.fstat(self._file.fileno()).st_size > size:  # a reused file
+                self._file.truncate()
+        return size

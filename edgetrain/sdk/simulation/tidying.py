@@ -26,9 +26,9 @@ class TidyFolder(PrivateFolder):
         return self._records[key][1] if key in self._records else super().find(key, version_id=version_id)
 
     def after_round(self, run_id: str, number: int) -> None:
-        """Free the disk of this round's updates and sums, and of the previous round."""
+        """Give the files of this round's updates and sums to the next round, and free the disk of the previous round."""
         for key in (keys.update(run_id, number, "any"), keys.partial_sum(run_id, number, 0)):
-            self.forget(key.rpartition("/")[0] + "/")
+            self.recycle(key.rpartition("/")[0] + "/")
         (self._folder / keys.global_model(run_id, number - 1)).unlink()
         if number > 1:
             earlier = keys.closed_round(run_id, number - 1).rpartition("/")[0] + "/"

@@ -3,6 +3,7 @@
 import errno
 import hashlib
 import io
+import os
 
 import pytest
 
@@ -62,6 +63,37 @@ def test_only_a_private_folder_is_read_without_hashing(store, tmp_path):
     assert read_verified(PrivateFolder(tmp_path / "bucket"), "a", "0" * 64) == b"one"
     with pytest.raises(DataInvalid, match="does not match"):
         read_verified(store, "a", "0" * 64)
+
+
+@pytest.mark.parametrize("body", [b"", b"new", b"longer than before"])
+def test_a_recycled_file_has_only_its_new_content(tmp_path, body):
+    first, other = PrivateFolder(tmp_path / "runs"), PrivateFolder(tmp_path / "runs")
+    first.put_once("1/updates/a", b"earlier")
+    first.put_once("1/updates/a.json", b"{}")
+    with (tmp_path / "runs/1/updates/a").open("rb") as before:  # while it is open, no other file gets its number
+        first.recycle("1/updates/")
+        assert (list(first.keys("")), first.find("1/updates/a")) == ([], None)
+        keys = ("2/sums/b", "2/updates/b.json", "2/updates/b", "2/updates/c")
+        for key in keys:
+            assert other.put_once(key, body).stored == first.find(key)
+            assert first.get(key) == body
+        reused = [key for key in keys if os.path.samestat((tmp_path / "runs" / key).stat(), os.fstat(before.fileno()))]
+    assert reused == ["2/updates/b"]
+
+
+def test_a_spare_file_that_another_process_takes_first_is_skipped(tmp_path, monkeypatch):
+    store, rename = PrivateFolder(tmp_path / "runs"), os.rename
+    store.recycle("0/updates/")
+    store.put_once("1/updates/a", b"earlier")
+    store.recycle("1/updates/")
+
+    def too_late(source, target):
+        rename(source, tmp_path / "taken")
+        rename(source, target)
+
+    monkeypatch.setattr(os, "rename", too_late)
+    store.put_once("2/updates/a", b"new")
+    assert (store.get("2/updates/a"), (tmp_path / "taken").read_bytes()) == (b"new", b"earlier")
 
 
 def test_ranges_and_keys(store):
