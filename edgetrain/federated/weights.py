@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, Final
 
 import numpy as np
@@ -48,9 +49,15 @@ def header_bytes(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None
 def pieces(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> Pieces:
     """Return a safetensors file that holds `tensors` in their own order. It shares their memory."""
     arrays = {name: np.asarray(array, order="C") for name, array in tensors.items()}
-    specs = [TensorSpec(name=n, shape=a.shape, dtype=a.dtype.name) for n, a in arrays.items()]
+    specs = [_spec_of(name, array.shape, array.dtype) for name, array in arrays.items()]
     little = (array.astype(array.dtype.newbyteorder("<"), copy=False) for array in arrays.values())
     return Pieces([header_bytes(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)])
+
+
+@lru_cache(maxsize=4096)
+def _spec_of(name: str, shape: tuple[int, ...], dtype: np.dtype[Any]) -> TensorSpec:
+    """Describe a tensor. All updates of a run have the same ones, so each is validated once."""
+    return TensorSpec(name=name, shape=shape, dtype=dtype.name)
 
 
 def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:

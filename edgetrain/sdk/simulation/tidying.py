@@ -1,17 +1,23 @@
 """The buckets of a simulation that keeps nothing: its folder does not grow with the rounds, and is deleted afterwards."""
 
+import hashlib
 import shutil
 import tempfile
 import weakref
 from pathlib import Path
+from typing import Final
 
 from edgetrain import keys
-from edgetrain.stores.base import StoredObject
-from edgetrain.stores.folder import FolderStore, PrivateFolder
+from edgetrain.stores.base import StoredObject, Written
+from edgetrain.stores.folder import VERSION, FolderStore, PrivateFolder
+from edgetrain.support.pieces import Body
+
+#: Endings of the records that never become files, because the processes that train do not read them.
+IN_MEMORY: Final = ("/batches.json", "/sealed.json", "/closed.json", "/evaluated.json")
 
 
 class TidyFolder(PrivateFolder):
-    """Deletes the tensors that no later round reads. The records of finished rounds move to memory, for the result and its report."""
+    """Deletes the tensors that no later round reads. The records of finished rounds are in memory, for the result and its report."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
@@ -24,6 +30,17 @@ class TidyFolder(PrivateFolder):
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         """See `ObjectStore`."""
         return self._records[key][1] if key in self._records else super().find(key, version_id=version_id)
+
+    def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
+        """See `ObjectStore`."""
+        if not key.endswith(IN_MEMORY):
+            return super().put_once(key, body, content_type=content_type)
+        if (standing := self.find(key)) is not None:
+            return Written(standing, created=False)
+        record = bytes(body)
+        stored = StoredObject(key, VERSION, hashlib.sha256(record).hexdigest(), len(record))
+        self._records[key] = record, stored
+        return Written(stored, created=True)
 
     def after_round(self, run_id: str, number: int) -> None:
         """Give the files of this round's updates and sums to the next round, and free the disk of the previous round."""

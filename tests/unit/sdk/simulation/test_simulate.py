@@ -15,6 +15,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data import Split
 from edgetrain.sdk.simulation import clients
+from edgetrain.sdk.simulation.tidying import TidyFolder
 from edgetrain.stores.folder import FolderStore
 
 INPUT = {"rounds": 2, "clients_per_round": 4, "client": {"epochs": 1}}
@@ -122,6 +123,13 @@ def test_without_a_folder_the_disk_does_not_fill(tmp_path, monkeypatch):
     found = edgetrain.simulate("digits", data=DATA, on_round=measure, strategy="fedadam", **INPUT | {"rounds": 8})
     assert max(sizes[2:]) - sizes[2] < 200, "the digits of the records' numbers"
     assert len(found.history["accuracy"]) == 8
+
+
+def test_a_record_in_memory_is_written_once_like_a_file(tmp_path):
+    store, key = TidyFolder(tmp_path), keys.closed_round("run", 1)
+    first, second = store.put_once(key, b"one"), store.put_once(key, b"two")
+    assert (first.created, second.created, store.get(key), list(tmp_path.iterdir())) == (True, False, b"one", [])
+    assert first.stored == second.stored == store.find(key) == FolderStore(tmp_path).put_once(key, b"one").stored
 
 
 def test_a_script_needs_no_guard(tmp_path):
