@@ -181,7 +181,7 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
     if started > work.deadline:
         raise UpdateLate("the round's deadline passed before the training started", client=client)
     update = _make_update(stores, work, member)
-    seconds = round(work.clock() - started, 3)
+    seconds = round(work.clock() - started, 6)  # a small client takes less than a millisecond
     yield
     if run.client.has_state:
         ClientStates(stores.data, client, run.run_id).keep(

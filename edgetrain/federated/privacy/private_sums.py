@@ -6,6 +6,7 @@ rounding adds at most half a step to each of d numbers, so that the standard dev
 
 import hmac
 from collections.abc import Collection, Mapping, Sequence
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -15,9 +16,10 @@ from edgetrain.federated.large_numbers import places
 from edgetrain.federated.privacy.clipping import clip
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import sigma_of
-from edgetrain.federated.weights import chunks
 
 Float32 = npt.NDArray[np.float32]
+#: Numbers that get their noise at once.
+AT_ONCE: Final = 1 << 20
 
 
 def seed_of(secret: bytes, purpose: str, round_number: int) -> bytes:
@@ -60,7 +62,8 @@ def protect(
         if spec.name not in kept:
             values = clipped[spec.name].reshape(-1)
             noisy = values.copy() if clipped[spec.name] is delta[spec.name] else values
-            for start, stop in chunks(spec.size):
+            for start in range(0, spec.size, AT_ONCE):
+                stop = min(start + AT_ONCE, spec.size)
                 noise = discrete_gaussian(seed, first + start, stop - start, sigma)
                 sums = np.rint(values[start:stop].astype(np.float64) / step) + noise
                 noisy[start:stop] = (sums * step).astype(np.float32).clip(-most, most)

@@ -1,12 +1,9 @@
 """A client clips and adds noise in chunks, with the bits that whole tensors in float64 give."""
 
-from functools import partial
-
 import numpy as np
 import pytest
 
 from edgetrain.contracts import ClientPrivacy, NumberFormat, TensorSpec
-from edgetrain.federated import weights
 from edgetrain.federated.bounds import norm_of
 from edgetrain.federated.privacy import private_sums
 from edgetrain.federated.privacy.clipping import SCALED
@@ -21,7 +18,7 @@ SEED = bytes(range(32))
 
 @pytest.mark.parametrize("clip_norm", [0.01, 5.0])
 def test_chunks_change_nothing(clip_norm: float, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(private_sums, "chunks", partial(weights.chunks, size=4))
+    monkeypatch.setattr(private_sums, "AT_ONCE", 4)
     numbers = np.random.default_rng(0).normal(0, 0.1, 42).astype(np.float32)
     given = numbers.copy()
     delta = {"kernel": given[:35].reshape(5, 7), "bias": given[35:]}
