@@ -22,7 +22,6 @@ from edgetrain.federated.headers import (
     MemorySource,
     read_header,
 )
-from edgetrain.support.pieces import Pieces
 
 #: Parameters read at once: 8 MiB float32, 16 MiB int64. Smaller reads need more requests, which cost more processor time than the sums.
 CHUNK: Final = 1 << 21
@@ -46,12 +45,14 @@ def header_bytes(specs: Iterable[TensorSpec], metadata: Mapping[str, str] | None
     return len(text).to_bytes(LENGTH_BYTES, "little") + text
 
 
-def pieces(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> Pieces:
-    """Return a safetensors file that holds `tensors` in their own order. It shares their memory."""
+def buffers(
+    tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None
+) -> list[bytes | memoryview]:
+    """Return the parts of a safetensors file that holds `tensors` in their own order. They share the tensors' memory."""
     arrays = {name: np.asarray(array, order="C") for name, array in tensors.items()}
     specs = [_spec_of(name, array.shape, array.dtype) for name, array in arrays.items()]
     little = (array.astype(array.dtype.newbyteorder("<"), copy=False) for array in arrays.values())
-    return Pieces([header_bytes(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)])
+    return [header_bytes(specs, metadata), *(array.reshape(-1).view(np.uint8).data for array in little)]
 
 
 @lru_cache(maxsize=4096)
@@ -61,8 +62,8 @@ def _spec_of(name: str, shape: tuple[int, ...], dtype: np.dtype[Any]) -> TensorS
 
 
 def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:
-    """Return the file of `pieces` as bytes."""
-    return bytes(pieces(tensors, metadata))
+    """Return the file of `buffers` as bytes."""
+    return b"".join(buffers(tensors, metadata))
 
 
 def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:

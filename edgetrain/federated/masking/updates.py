@@ -38,7 +38,7 @@ def masked_update(
     context = context_of(masks, metadata["run_id"], int(metadata["round"]), client, size, noise)
     weight = examples if masks.weighting == "examples" else ONE_EACH
     numbers = masked_numbers(delta, spec, number_format, weight, seed, client=client)
-    return weights.pieces({MASKED: numbers}, {**metadata, SEED: seal_seed(seed, masks.keeper, context)})
+    return Pieces(weights.buffers({MASKED: numbers}, {**metadata, SEED: seal_seed(seed, masks.keeper, context)}))
 
 
 def masked_numbers(

@@ -65,7 +65,7 @@ class Plain:
 
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:  # noqa: ARG002
         """See `UpdateFormat`."""
-        return weights.pieces(delta, assignment.metadata(examples))
+        return Pieces(weights.buffers(delta, assignment.metadata(examples)))
 
     def max_size(self, model_bytes: int) -> int:
         """See `UpdateFormat`."""
@@ -103,7 +103,7 @@ class Int8(Plain):
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
         """See `UpdateFormat`."""
         tensors = quantised(delta, spec.weights, spec.statistics, assignment.draws(ROUNDING))
-        return weights.pieces(tensors, assignment.metadata(examples))
+        return Pieces(weights.buffers(tensors, assignment.metadata(examples)))
 
     def expected_size(self, spec: TaskSpec) -> int:
         """See `Plain`."""

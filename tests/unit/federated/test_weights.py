@@ -291,10 +291,10 @@ def test_an_update_must_be_made_for_this_round(field: str, value: str | None, er
     check_metadata(read(weights.encode(TENSORS, EXPECTED)), EXPECTED)
 
 
-def test_pieces_share_the_memory_of_their_tensors() -> None:
-    pieces = weights.pieces(TENSORS, {"round": "1"})
-    assert bytes(pieces) == GOOD
-    _, kernel, _ = pieces
+def test_buffers_share_the_memory_of_their_tensors() -> None:
+    buffers = weights.buffers(TENSORS, {"round": "1"})
+    assert b"".join(buffers) == GOOD
+    _, kernel, _ = buffers
     assert np.shares_memory(np.asarray(kernel), TENSORS["kernel"])
 
 
