@@ -1,19 +1,23 @@
 """A bucket as a folder, for simulated runs. Objects are files; write-once objects are never replaced."""
 
 import hashlib
+import io
 import os
+import secrets
 import shutil
-import tempfile
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Written
+from edgetrain.stores.base import ListedObject, PrivateStore, StoredObject, StoredVersion, Written
+from edgetrain.support.pieces import Body, buffers_of
 
 #: The only version: a folder keeps no earlier ones.
 VERSION: Final = "1"
+RECORD: Final = ".json"
 
 
 class FolderStore:
@@ -23,20 +27,23 @@ class FolderStore:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
+        #: Paths are joined as text where each round passes: `Path` takes longer than reading a record.
+        self._prefix = f"{folder}/"
         self._digests: dict[str, str] = {}
         folder.mkdir(parents=True, exist_ok=True)
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
         """See `ObjectStore`."""
         try:
-            return (self._folder / key).read_bytes()
+            with io.FileIO(self._prefix + key) as file:
+                return file.readall()
         except FileNotFoundError as error:
             raise ObjectNotFound(f"{self._folder / key} does not exist") from error
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         """See `ObjectStore`."""
         try:
-            size = (self._folder / key).stat().st_size
+            size = os.stat(self._prefix + key).st_size  # noqa: PTH116
             if key not in self._digests:
                 with (self._folder / key).open("rb") as file:
                     self._digests[key] = hashlib.file_digest(file, "sha256").hexdigest()
@@ -50,25 +57,29 @@ class FolderStore:
 
     def open(self, key: str, *, version_id: str, size: int) -> "FileSource":
         """See `ObjectStore`."""
-        return FileSource(self._folder / key, size)
+        return FileSource(self._prefix + key, size)
 
-    def put_once(self, key: str, body: bytes, *, content_type: str = "") -> Written:
+    def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         """See `ObjectStore`."""
         writer = self.writer(key)
-        writer.write(body)
+        for buffer in buffers_of(body):
+            writer.write(buffer)
         return writer.store()
 
     def put(self, key: str, body: bytes, *, content_type: str = "") -> StoredObject:
         """See `ObjectStore`."""
-        fresh = self._fresh(key)
-        fresh.write_bytes(body)
+        writer = self.writer(key)
+        writer.write(body)
         self._digests.pop(key, None)
-        fresh.replace(self._folder / key)
-        return StoredObject(key, VERSION, hashlib.sha256(body).hexdigest(), len(body))
+        return writer.overwrite()
 
     def writer(self, key: str) -> "FileWriter":
         """See `ObjectStore`."""
-        return FileWriter(self._fresh(key), self._folder / key, key, self.know)
+        path = self._prefix + key
+        folder = path.rpartition("/")[0]
+        if not os.path.isdir(folder):  # noqa: PTH112
+            Path(folder).mkdir(parents=True, exist_ok=True)
+        return FileWriter(self._open_new(key, f"{folder}/.{secrets.token_hex(8)}"), path, key, self.know)
 
     def keys(self, prefix: str) -> Iterator[str]:
         """See `ObjectStore`."""
@@ -96,21 +107,47 @@ class FolderStore:
         shutil.rmtree(self._folder / prefix, ignore_errors=True)
         self._digests = {key: digest for key, digest in self._digests.items() if not key.startswith(prefix)}
 
-    def _fresh(self, key: str) -> Path:
-        """Return a new file's path in the folder of `key`."""
-        folder = (self._folder / key).parent
-        folder.mkdir(parents=True, exist_ok=True)
-        handle, name = tempfile.mkstemp(dir=folder, prefix=".")
-        os.close(handle)
-        return Path(name)
+    def _open_new(self, key: str, path: str) -> io.FileIO:
+        """Open a file at `path` that will become the object `key`. Only its owner may read it."""
+        return io.FileIO(path, "x", opener=lambda name, flags: os.open(name, flags, 0o600))
+
+
+class PrivateFolder(FolderStore, PrivateStore):
+    """A temporary folder that only this program and its processes use.
+
+    It can reuse files: overwriting one takes a third of the time of creating another and deleting the first.
+    """
+
+    def recycle(self, prefix: str) -> None:
+        """Delete as `forget` does, but keep the files, except records, for objects in later folders of the same name."""
+        spares = self._spares_for(prefix)
+        Path(spares).mkdir(parents=True, exist_ok=True)
+        with suppress(FileNotFoundError), os.scandir(self._prefix + prefix) as entries:
+            for entry in entries:
+                if not entry.name.endswith(RECORD):
+                    os.rename(entry.path, f"{spares}/{entry.inode()}")  # noqa: PTH104
+        self.forget(prefix)
+
+    def _open_new(self, key: str, path: str) -> io.FileIO:
+        if not key.endswith(RECORD):
+            with suppress(FileNotFoundError), os.scandir(self._spares_for(key)) as spares:
+                for spare in spares:
+                    with suppress(FileNotFoundError):  # another process has taken it
+                        os.rename(spare.path, path)  # noqa: PTH104
+                        return io.FileIO(path, "r+")
+        return super()._open_new(key, path)
+
+    def _spares_for(self, key: str) -> str:
+        """Return the folder with spare files for a key. It is outside this store's folder, so they are not objects."""
+        return f"{self._folder}.spare/{key.rpartition('/')[0].rpartition('/')[2]}"
 
 
 class FileSource:
     """A file that is read by ranges."""
 
-    def __init__(self, path: Path, size: int) -> None:
+    def __init__(self, path: str, size: int) -> None:
         self.size = size
-        self._file = path.open("rb", buffering=0)
+        self._file = io.FileIO(path)
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
         """Fill `buffer` from byte `offset`.
@@ -125,10 +162,10 @@ class FileSource:
 class FileWriter:
     """`ObjectWriter` for a file, which gets its name once it is complete."""
 
-    def __init__(self, fresh: Path, path: Path, key: str, know: Callable[[str, str], None]) -> None:
-        """`know` receives the key and the SHA-256 of the stored file."""
-        self._fresh, self._path, self._key, self._know = fresh, path, key, know
-        self._file, self._digest = fresh.open("wb", buffering=0), hashlib.sha256()
+    def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
+        """`fresh` is overwritten from its beginning, and gets the name `path`. `know` receives the key and the stored file's SHA-256."""
+        self._path, self._key, self._know = path, key, know
+        self._file, self._fresh, self._digest = fresh, str(fresh.name), hashlib.sha256()
 
     def write(self, piece: bytes | bytearray | memoryview) -> None:
         """See `ObjectWriter`."""
@@ -138,7 +175,7 @@ class FileWriter:
             while rest:  # the system may write only a part, and reports the reason at the next attempt
                 rest = rest[self._file.write(rest) :]
         except OSError as error:
-            raise OSError(error.errno, f"cannot be written: {error.strerror}", str(self._path)) from error
+            raise OSError(error.errno, f"cannot be written: {error.strerror}", self._path) from error
 
     def restart(self) -> None:
         """See `ObjectWriter`."""
@@ -155,20 +192,33 @@ class FileWriter:
 
     def store(self) -> Written:
         """Give the file its name, unless another file has it: then return that one."""
-        self._file.close()
+        size = self._close()
         try:
             os.link(self._fresh, self._path)
         except FileExistsError:
-            winner = FolderStore(self._path.parent).find(self._path.name)
+            winner = FolderStore(Path(self._path).parent).find(Path(self._path).name)
             assert winner is not None, "the file existed a moment ago"  # noqa: S101
             return Written(replace(winner, key=self._key), created=False)
         finally:
-            self._fresh.unlink()
-        stored = StoredObject(self._key, VERSION, self._digest.hexdigest(), self._path.stat().st_size)
+            os.unlink(self._fresh)  # noqa: PTH108
+        stored = StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
         self._know(stored.key, stored.sha256)
         return Written(stored, created=True)
+
+    def overwrite(self) -> StoredObject:
+        """Give the file its name, in place of any file that has it."""
+        size = self._close()
+        Path(self._fresh).replace(self._path)
+        return StoredObject(self._key, VERSION, self._digest.hexdigest(), size)
 
     def abort(self) -> None:
         """See `ObjectWriter`."""
         self._file.close()
-        self._fresh.unlink(missing_ok=True)
+        Path(self._fresh).unlink(missing_ok=True)
+
+    def _close(self) -> int:
+        with self._file:
+            size = self._file.tell()
+            if os.fstat(self._file.fileno()).st_size > size:  # a reused file
+                self._file.truncate()
+        return size

@@ -6,6 +6,7 @@ rounding adds at most half a step to each of d numbers, so that the standard dev
 
 import hmac
 from collections.abc import Collection, Mapping, Sequence
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
@@ -17,6 +18,8 @@ from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import sigma_of
 
 Float32 = npt.NDArray[np.float32]
+#: Numbers that get their noise at once.
+AT_ONCE: Final = 1 << 20
 
 
 def seed_of(secret: bytes, purpose: str, round_number: int) -> bytes:
@@ -57,8 +60,13 @@ def protect(
     first = 0
     for spec in specs:
         if spec.name not in kept:
-            noise = discrete_gaussian(seed, first, spec.size, sigma).reshape(spec.shape)
-            sums = np.rint(clipped[spec.name].astype(np.float64) / step) + noise
-            clipped[spec.name] = (sums * step).astype(np.float32).clip(-most, most)
+            values = clipped[spec.name].reshape(-1)
+            noisy = values.copy() if clipped[spec.name] is delta[spec.name] else values
+            for start in range(0, spec.size, AT_ONCE):
+                stop = min(start + AT_ONCE, spec.size)
+                noise = discrete_gaussian(seed, first + start, stop - start, sigma)
+                sums = np.rint(values[start:stop].astype(np.float64) / step) + noise
+                noisy[start:stop] = (sums * step).astype(np.float32).clip(-most, most)
+            clipped[spec.name] = noisy.reshape(spec.shape)
         first += spec.size
     return clipped
