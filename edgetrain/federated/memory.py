@@ -68,7 +68,7 @@ def _further_copies(run_input: RunInput, spec: TaskSpec, client: ClientSettings)
     if client.momentum:
         yield "client.momentum", 1
     if client.example_privacy is not None:
-        yield "example_privacy", 5
+        yield "example_privacy", 2 if spec.plan else 5  # the sum has eight bytes for each parameter
     elif client.clip_norm is not None:
         yield "client.clip_norm", 1
     sent_and_received = 2 * _further_share(spec, client)

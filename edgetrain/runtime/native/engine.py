@@ -14,7 +14,7 @@ from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.aligned import aligned_zeros
 from edgetrain.runtime.native import structures
 from edgetrain.runtime.native.draws import fill_uniform
-from edgetrain.runtime.native.layout import laid_out
+from edgetrain.runtime.native.layout import LaidStep, laid_out
 from edgetrain.runtime.native.library import Library
 from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, STORE, UPDATE
 from edgetrain.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
@@ -22,6 +22,9 @@ from edgetrain.runtime.steps import UNKNOWN_ID, Batch, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
+#: Inference takes more examples at once than a step, up to this many, if all their results fit into this many numbers.
+MOST_INFERRED: Final = 96
+CACHED_NUMBERS: Final = 1 << 17
 
 
 class NativeEngine:
@@ -41,7 +44,8 @@ class NativeEngine:
         if answer is not None and prod(answer) != last.size:
             raise ProgramInvalid(f"the plan in task.json ends with {last}: the program's output is {list(answer)}")
         self._library, self._batch, self._label = library, spec.program_batch, spec.y[0].name
-        self._about = about = structures.described(steps, spec)
+        self._room = room = _room(steps, spec)
+        self._about = about = structures.described(steps, spec, room)
         size = library.network_bytes(ctypes.byref(about))
         if size <= 0:
             raise MemoryError(f"no memory for a network of {len(steps)} steps")
@@ -50,15 +54,16 @@ class NativeEngine:
         addresses = (ctypes.c_void_p * (4 + len(steps)))()
         library.network_make(self._at, ctypes.byref(about), addresses)
         labels, factors, noise, x, *results = (address or 0 for address in addresses)
-        self._x, self._y = self._view(x, self._batch, *spec.seen.shape), self._view(labels, self._batch, spec.y[0].size)
+        self._x, self._y = self._view(x, room, *spec.seen.shape), self._view(labels, self._batch, spec.y[0].size)
         self._factors, self._noise = self._view(factors, self._batch, about.factor_size), self._view(noise, spec.noise)
-        self._answer = self._view(results[-1], self._batch, *(answer or (last.size,)))
+        self._answer = self._view(results[-1], room, *(answer or (last.size,)))
         for laid, result in zip(steps, results, strict=True):
             if laid.step.operator == "constant":
-                self._view(result, self._batch, laid.shapes.result.size)[...] = laid.step.values
+                self._view(result, room, laid.shapes.result.size)[...] = laid.step.values
         pairs = list(zip(about.weights[: len(spec.weights)], spec.weights, strict=True))
         self._weights = [self._view(own.values, *tensor.shape) for own, tensor in pairs]
         self._gradients = [self._view(own.gradient, *tensor.shape) for own, tensor in pairs]
+        self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
         self._rule, self._rule_in_c = Rule(), about.rule.contents
 
@@ -108,6 +113,8 @@ class NativeEngine:
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
         """See `Engine`."""
+        if self._has_statistics:
+            raise DataInvalid("DP-SGD cannot cover a model with statistics of batches")
         total = noisy.noise()
         for x, y in batch.parts(self._batch):
             self._library.private_add(
@@ -122,8 +129,8 @@ class NativeEngine:
         for own, new in zip(self._weights, weights, strict=True):
             own[...] = new
         answers = np.empty((len(x), *self._answer.shape[1:]), np.float32)
-        for begin in range(0, len(x), self._batch):
-            part = x[begin : begin + self._batch]
+        for begin in range(0, len(x), self._room):
+            part = x[begin : begin + self._room]
             self._x[: len(part)] = part
             self._library.network_answer(self._at, len(part))
             answers[begin : begin + len(part)] = self._answer[: len(part)]
@@ -168,3 +175,9 @@ class NativeEngine:
     def _view(self, address: int, *shape: int) -> Float32:
         begin = address - self._memory.ctypes.data
         return self._memory[begin : begin + 4 * prod(shape)].view(np.float32).reshape(shape)
+
+
+def _room(steps: Sequence[LaidStep], spec: TaskSpec) -> int:
+    """Return for how many examples the network has memory. A dense layer reads its weights once for all of them."""
+    numbers = spec.seen.size + sum(max(laid.shapes.result.size, laid.shapes.largest) for laid in steps)
+    return max(spec.program_batch, min(MOST_INFERRED, CACHED_NUMBERS // numbers))

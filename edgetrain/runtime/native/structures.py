@@ -75,8 +75,8 @@ class Description(ctypes.Structure):
 FORMAT: Final = sum(1000**i * ctypes.sizeof(one) for i, one in enumerate((Description, Rule, Weight, Step)))
 
 
-def described(steps: Sequence[LaidStep], spec: TaskSpec) -> Description:
-    """Return the description of a plan's steps. It keeps the arrays to which it points alive."""
+def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int) -> Description:
+    """Return the description of a plan's steps, for `batch` examples. It keeps the arrays to which it points alive."""
     weights = (Weight * len(spec.weights))(
         *(Weight(one.size, 0, 0, one.name in spec.statistics) for one in spec.weights)
     )
@@ -84,7 +84,7 @@ def described(steps: Sequence[LaidStep], spec: TaskSpec) -> Description:
         for weight, factors in zip(laid.step.weights, laid.step.penalties, strict=False):
             weights[weight].l1, weights[weight].l2 = factors
     sizes = spec.seen.size, spec.y[0].size, prod(spec.steps) * spec.weighted, spec.noise
-    counts = len(steps), len(weights), spec.program_batch, LOSSES.index(spec.loss)
+    counts = len(steps), len(weights), batch, LOSSES.index(spec.loss)
     return Description((Step * len(steps))(*map(_in_c, steps)), weights, ctypes.pointer(Rule()), *sizes, *counts)
 
 

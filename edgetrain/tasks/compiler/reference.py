@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Final
+from unittest.mock import patch
 
 import keras
 import numpy as np
@@ -112,7 +113,7 @@ class Reference:
             vars(model)["train_step"] = lambda data: type(model).train_step(
                 model, tuple(part for part in data if part is not None)
             )
-            with with_endings(self.ready), constant_noise():
+            with with_endings(self.ready), constant_noise(), patch.object(tf.nn, "convolution", safe_convolution):
                 yield losses
         finally:
             for now, before in attributes:
@@ -159,3 +160,16 @@ class _TaskLoss(keras.losses.Loss):  # type: ignore[misc]
 def _joined(outputs: Any) -> Tensor:
     first, *others = parts = tree.flatten(outputs)
     return tf.concat([tf.reshape(part, [len(part), -1]) for part in parts], 1) if others else first
+
+
+def safe_convolution(
+    x: Any, kernel: Any, strides: Any = None, *args: Any, convolve: Any = tf.nn.convolution, **settings: Any
+) -> Any:
+    """Do what `tf.nn.convolution` does, but the strides of a kernel of one pixel by slicing.
+
+    With few channels, oneDNN's gradient of such a kernel writes outside its memory, and the process aborts.
+    """
+    axes = len(kernel.shape) - 2
+    if strides is not None and set(kernel.shape[:axes]) == {1} and (settings.get("data_format") or "C").endswith("C"):
+        x, strides = x[(slice(None), *(slice(None, None, int(step)) for step in np.broadcast_to(strides, axes)))], 1
+    return convolve(x, kernel, strides, *args, **settings)

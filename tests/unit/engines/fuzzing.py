@@ -224,7 +224,11 @@ def fuzz(library, seeds: range, originals: Sequence[TaskSpec] = ()) -> Counter:
         except (ValidationError, ProgramInvalid):
             counts["refused"] += 1
             continue
-        if not 0 < library.network_bytes(ctypes.byref(structures.described(steps, spec))) <= MOST_BYTES:
+        if (
+            not 0
+            < library.network_bytes(ctypes.byref(structures.described(steps, spec, spec.program_batch)))
+            <= MOST_BYTES
+        ):
             counts["too large"] += 1
             continue
         with np.errstate(all="ignore"):

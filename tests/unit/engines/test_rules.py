@@ -5,6 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from edgetrain.errors import DataInvalid
 from edgetrain.runtime.native.engine import NativeEngine
 from tests.slow import slow_except
 from tests.unit.engines import reference
@@ -59,3 +60,9 @@ def test_dp_sgd_adds_more_examples_than_fit_into_32_bits(name, is_one_sided, lib
     large = replace(case, spec=spec, batches={f"{count} random": {"x": x, **y}})
     in_numpy = InNumPy(NativeEngine(library, case.spec), case.spec)
     check_steps(NativeEngine(library, spec), in_numpy, large, "SGD", CLIP_NORMS[0], sizes=(count, 65, count + 64))
+
+
+def test_the_engine_refuses_dp_sgd_for_a_model_with_statistics(library):
+    engine = reference.engine("batch normalisations", "native")
+    with pytest.raises(DataInvalid, match="statistics of batches"):
+        engine.private_step(None, None, 1.0, None)

@@ -61,11 +61,8 @@ def test_the_table_has_all_that_a_plan_can_have():
     assert {*LAYERS, *CALLED} <= {type(layer) for model in models for layer in layers_within(model)}
 
 
-@pytest.mark.parametrize(
-    ("kind", "unknown"), [*product(("native", "litert"), (20, -21, 3e9)), ("native", -1), ("native", np.nan)]
-)
+@pytest.mark.parametrize(("kind", "unknown"), [*product(("native", "litert"), (20, -21, 3e9)), ("native", np.nan)])
 def test_an_unknown_id_is_reported_once(kind, unknown, library):
-    """LiteRT counts a negative id from the table's end, as Keras does."""
     engine, case = reference.engine("words", kind), reference.case("words")
     x, y = reference.examples("words", 3, rng := np.random.default_rng(0))
     x[-1, -1] = unknown
@@ -74,3 +71,10 @@ def test_an_unknown_id_is_reported_once(kind, unknown, library):
     with pytest.raises(DataInvalid, match="Embedding has no row"):
         engine.step(cases.batch_of(x, y), cases.RATE, rng)
     cases.check(engine, case)
+
+
+@pytest.mark.parametrize("kind", ["native", "litert"])
+def test_a_negative_id_counts_from_the_end_as_in_keras(kind, library):
+    (model, _), weights = reference.network("words"), reference.case("words").weights
+    x = -1 - reference.examples("words", 3, np.random.default_rng(0))[0]
+    np.testing.assert_allclose(reference.engine("words", kind).infer(list(weights.values()), x), model(x), atol=1e-5)

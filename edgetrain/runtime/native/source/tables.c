@@ -11,8 +11,8 @@ static void lay(const Network *net, const Node *node, Room *own, Room *scratch) 
     floats(scratch, net->about.weights[node->step.weight].size);
 }
 
-/* Return the row for an id, which is rounded towards zero as in Keras; -1 if there is none. */
-static long row_of(float id, long rows) { return id > -1 && (double)id < (double)rows ? (long)id : -1; }
+/* Return the row for an id, or -1. As in Keras, it is rounded towards zero, and a negative one counts from the end. */
+static long row_of(float id, long rows) { return id > -1.0 - rows && (double)id < rows ? (long)id + ((long)id < 0) * rows : -1; }
 
 static void embedding_forward(Network *net, Node *node, int batch) {
     const Weight *table = &net->about.weights[node->step.weight];
