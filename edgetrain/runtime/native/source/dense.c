@@ -10,7 +10,7 @@
 #include "updates.h"
 #include "vectors.h"
 
-enum { BLOCK = 48 }; /* rows of the weights */
+enum { BLOCK = 64 }; /* rows of the weights; while one block is multiplied, the next is fetched */
 
 typedef struct { Factors factors; float *change; Results results; } Work;
 
@@ -36,8 +36,12 @@ Factors factors_of(const Network *net, const Node *node) { return work_of(net, n
 static void forward(Network *net, Node *node, int batch) {
     const Work w = work_of(net, node);
     const long K = node->from[0]->size, N = node->size;
-    multiply(&(Product){batch, N, K, node->from[0]->result, {K, 0}, {1, 0}, values_of(net, node->step.weight), N, 0,
-                        node->result, {N, 0}, values_of(net, node->step.bias), 0});
+    const float *weights = values_of(net, node->step.weight);
+    for (long k = 0; k < K; k += BLOCK) {
+        const long rows = least(BLOCK, K - k), next = least(BLOCK, K - k - rows) * N;
+        multiply_fetching(&(Product){batch, N, rows, node->from[0]->result + k, {K, 0}, {1, 0}, weights + k * N, N, 0,
+                                     node->result, {N, 0}, k ? 0 : values_of(net, node->step.bias), k > 0}, weights + (k + rows) * N, next);
+    }
     finish(net, node, &w.results, 0, batch);
 }
 
@@ -48,10 +52,12 @@ static void backward(Network *net, Node *node, int batch) {
     const float *x = node->from[0]->result, *d = gradient_of_sums(net, node, &w.results, 0, batch);
     const Due dx = claim(node->from[0]), direct = destination(net, weight);
     for (long k = 0; k < K; k += BLOCK) {
-        const long rows = least(BLOCK, K - k);
-        if (dx.at) multiply(&(Product){batch, rows, N, d, {N, 0}, {1, 0}, values_of(net, weight) + k * N, N, 1, dx.at + k, {K, 0}, 0, dx.add});
+        const long rows = least(BLOCK, K - k), next = least(BLOCK, K - k - rows) * N, early = dx.at ? next / 2 : 0;
+        const float *block = values_of(net, weight) + k * N, *ahead = block + rows * N;
+        if (dx.at) multiply_fetching(&(Product){batch, rows, N, d, {N, 0}, {1, 0}, block, N, 1, dx.at + k, {K, 0}, 0, dx.add}, ahead, early);
         if (keeps_factors) continue;
-        multiply(&(Product){rows, N, batch, x + k, {1, 0}, {K, 0}, d, N, 0, direct.at ? direct.at + k * N : w.change, {N, 0}, 0, direct.add});
+        multiply_fetching(&(Product){rows, N, batch, x + k, {1, 0}, {K, 0}, d, N, 0, direct.at ? direct.at + k * N : w.change, {N, 0}, 0, direct.add},
+                          ahead + early, next - early);
         if (!direct.at) commit(net, weight, k * N, rows * N, w.change);
     }
     if (keeps_factors) {

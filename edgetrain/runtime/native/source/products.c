@@ -17,11 +17,12 @@ typedef struct {
     float *c;
     const int32_t *rows, *depths, *outs;
     long depth, b_step, last;
+    uintptr_t ahead, ahead_step;                /* the address to prefetch, and how far it moves for each term of the widest tiles */
     int add;
 } Block;
 
 /* Compute `count` tiles of MR rows and NR vectors, from row m on. */
-INLINE void tiles(const int MR, const int NR, const Block *block, long m, long count) {
+INLINE void tiles(const int MR, const int NR, Block *block, long m, long count) {
     for (; count; count--, m += MR) {
         const float *rows[TALLEST], *b = block->b;
         vf sums[TALLEST][4];
@@ -31,6 +32,8 @@ INLINE void tiles(const int MR, const int NR, const Block *block, long m, long c
             UNROLL for (int i = 0; i < MR; i++) sums[i][n] = first;
         }
         const long b_step = block->b_step;
+        const uintptr_t ahead_step = block->ahead_step;
+        uintptr_t ahead = block->ahead;
         const int32_t *k = block->depths, *const end = k + block->depth;
         _Pragma("clang loop unroll(disable)") do { /* unrolled, or with a test before it, the loop runs out of registers */
             const long at = *k;
@@ -38,7 +41,9 @@ INLINE void tiles(const int MR, const int NR, const Block *block, long m, long c
             UNROLL for (int n = 0; n < NR; n++) row[n] = V(b + n * L);
             UNROLL for (int i = 0; i < MR; i++) UNROLL for (int n = 0; n < NR; n++) sums[i][n] += rows[i][at] * row[n];
             b += b_step;
+            if (NR == WIDEST) __builtin_prefetch((const void *)(ahead += ahead_step), 0, 2);
         } while (++k < end);
+        block->ahead = ahead;
         float *c = block->c;
         const int32_t *outs = block->outs + m;
         const long last = block->last;
@@ -54,9 +59,9 @@ INLINE void tiles(const int MR, const int NR, const Block *block, long m, long c
     }
 }
 
-typedef void Tiles(const Block *block, long m, long count);
+typedef void Tiles(Block *block, long m, long count);
 #define DEFINE(MR, NR)                                                                                                           \
-    static void tiles_##MR##_##NR(const Block *block, long m, long count) {                                                      \
+    static void tiles_##MR##_##NR(Block *block, long m, long count) {                                                            \
         if (MR <= HEIGHT(NR) && NR <= WIDEST) tiles(MR, NR, block, m, count);                                                    \
     }
 #define NAME(MR, NR) tiles_##MR##_##NR,
@@ -85,14 +90,16 @@ INLINE long origin(Axis axis, long first) { return axis.at ? 0 : first * axis.st
 /* Return the size of about equal parts of `count` that are at most `limit`. */
 INLINE long even_part(long count, long limit) { return count <= limit ? count : parts_of(count, parts_of(count, limit)); }
 
-void multiply(const Product *p) {
+void multiply_fetching(const Product *p, const float *ahead, long fetched) {
     vf panel[PANEL / L];
     int32_t rows[MOST_ROWS], outs[MOST_ROWS], depths[MOST_DEPTH];
     const long widest = even_part(parts_of(p->columns, L), WIDEST), tall = even_part(p->rows, MOST_ROWS);
     const long deep = padded(even_part(p->depth, least(MOST_DEPTH, PANEL / L / widest / L * L)));
+    Block block = {.ahead = (uintptr_t)ahead};
+    if (fetched) block.ahead_step = least(64, 4 * fetched / (parts_of(p->rows, HEIGHT(WIDEST)) * p->depth * parts_of(p->columns, widest * L)));
     for (long m = 0; m < p->rows; m += tall) {
         const long height = least(tall, p->rows - m);
-        Block block = {.rows = offsets(p->a_rows, m, height, rows), .outs = offsets(p->c_rows, m, height, outs)};
+        block.rows = offsets(p->a_rows, m, height, rows), block.outs = offsets(p->c_rows, m, height, outs);
         for (long k = 0; k < p->depth; k += deep) {
             block.depth = least(deep, p->depth - k);
             block.depths = offsets(p->a_depth, k, block.depth, depths);

@@ -22,8 +22,10 @@ typedef struct {
     int add;
 } Product;
 
-/* Compute a product. A row's result does not depend on the other rows, or on their number. */
-void multiply(const Product *product) LINKED(multiply);
+/* Compute a product. A row's result does not depend on the other rows, or on their number. Meanwhile `count` floats from `ahead` on are
+   fetched into the second-level cache, for the next product. */
+void multiply_fetching(const Product *product, const float *ahead, long count) LINKED(multiply_fetching);
+static inline void multiply(const Product *product) { multiply_fetching(product, product->b, 0); }
 /* Write to[n][k] = from[k][n]. The rows of `to` are filled to whole vectors, and their number is rounded up to a multiple of L. */
 void turn(float *to, long to_step, const float *from, long from_step, long rows, long columns) LINKED(turn);
 

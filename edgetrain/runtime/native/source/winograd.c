@@ -13,7 +13,7 @@
 #include "vectors.h"
 
 enum { WHOLE = 64 * 128, BLOCK_ROWS = 32, BLOCK_COLUMNS = 64 }; /* channels times filters of a small kernel; those of a block */
-enum { CACHED = 96 * 1024, FEWEST_TILES = 36, MOST_TILES = 128 }; /* floats of the tiles that are multiplied together; their number */
+enum { CACHED = 96 * 1024, FEWEST_TILES = 24, MOST_TILES = 128 }; /* floats of the tiles that are multiplied together; their number */
 enum { TILE_COST = 6, FILTER_COST = 6 };                         /* of transforming a vector, in multiplications */
 
 static long tiles_in(const Step *s, const Method *m) {
