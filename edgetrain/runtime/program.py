@@ -132,6 +132,7 @@ class TrainingProgram:
         given, y = y.get(SAMPLE_WEIGHT), self._checked(x, y)
         noisy = self._noisy_gradients(settings, len(x))
         weighting = self._weighting(x, y, given, is_training=True)
+        weigh = None if weighting is None else weighting.of if noisy is None else weighting.of_each
         start = self._checked_weights(base)
         self._set_weights(start)
         rule = self._rule(settings, optimizer or self.optimizer_for(settings), start, correction or Correction())
@@ -146,7 +147,7 @@ class TrainingProgram:
                     stopped = True
                     break
                 rows = chosen + len(x) * self._draws.integers(2, size=len(chosen)) if settings.mirror else chosen
-                batch, steps = _batch(seen, y, weighting, rows), steps + 1
+                batch, steps = _batch(seen, y, weigh, rows), steps + 1
                 if noisy is None:
                     loss = self._engine.step(batch, learning_rate, self._draws)
                     if not math.isfinite(loss):
@@ -299,8 +300,8 @@ def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> 
         yield rows, settings.learning_rate
 
 
-def _batch(seen: Seen, y: Mapping[str, Array], weighting: Weighting | None, rows: Rows) -> Batch:
-    labels = _rows(y, rows) | ({} if weighting is None else {SAMPLE_WEIGHT: weighting.of(rows)})
+def _batch(seen: Seen, y: Mapping[str, Array], weigh: Callable[[Rows], Float32] | None, rows: Rows) -> Batch:
+    labels = _rows(y, rows) | ({} if weigh is None else {SAMPLE_WEIGHT: weigh(rows)})
 
     def part(which: slice) -> Part:
         return seen(rows[which]), _rows(labels, which)

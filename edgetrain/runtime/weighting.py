@@ -28,6 +28,13 @@ class Weighting:
         share = 1.0 if self.counted is None else float(self.counted[rows].mean())
         return np.asarray(self.weights[rows] / np.float32(share or 1), np.float32)
 
+    def of_each(self, rows: Array) -> Float32:
+        """Return the weights of examples, each scaled as if it were a batch alone: in DP-SGD no example may affect another."""
+        if self.counted is None:
+            return self.of(rows)
+        shares = self.counted[rows].mean(axis=tuple(range(1, self.counted.ndim)), keepdims=True).astype(np.float32)
+        return np.asarray(self.weights[rows] / np.where(shares, shares, 1), np.float32)
+
 
 def weighting_of(
     labels: Array,

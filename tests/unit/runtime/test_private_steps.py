@@ -19,8 +19,10 @@ from edgetrain.runtime import private_steps
 from edgetrain.runtime.private_steps import NoisyGradients, poisson_batches
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.updates import make_update
+from edgetrain.tasks.compiler import exporting
+from edgetrain.tasks.compiler.variables import program_weights
 from tests.unit.runtime.test_statistics_and_noise import dropped, normalised
-from tests.unit.tasks.networks import exported_of
+from tests.unit.tasks.networks import described, exported_of
 
 
 def private(clip_norm=1.0, noise=1.0, rate=1.0, **settings) -> ClientSettings:
@@ -80,6 +82,20 @@ def test_an_extreme_example_moves_the_sum_by_at_most_the_clip_norm_and_causes_no
     y = {"y": np.full(4, program.infer(made.weights, np.full((1, 3), 1e6, np.float32)).argmin())}
     with_it, without = (step_of(program, made.weights, x, y, private(0.5), rows) for rows in ([0, 1, 2], [0, 2]))
     assert 4 * np.linalg.norm(with_it - without) == pytest.approx(moved, abs=1e-5)
+
+
+@pytest.mark.usefixtures("no_noise")
+@pytest.mark.parametrize("engine", ["native", "litert"])
+def test_an_examples_padding_does_not_change_the_gradients_of_others(engine):
+    model = Sequential([Input((4,)), layers.Embedding(5, 3, mask_zero=True), layers.Dense(4)])
+    changes = {"y": (TensorSpec(name="y", shape=(4,)),), "masked": True, "weighted": True}
+    spec = exporting.with_layers_of(model, described(model, "padded").model_copy(update=changes))
+    assert spec.plan
+    program, base = TrainingProgram(exporting.export_program(model, spec), spec, engine), program_weights(model)
+    x, y = np.float32([[1, 2, 3, 4], [3, 0, 0, 0]]), {"y": np.int32([[0, 1, 2, 3], [1, 0, 0, 0]])}
+    both, *each = (step_of(program, base, x, y, private(10), rows) for rows in ([0, 1], [0], [1], []))
+    np.testing.assert_allclose(both, sum(each), atol=1e-7)
+    assert np.abs(both).max() > 0.01
 
 
 def linear():

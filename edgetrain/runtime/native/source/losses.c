@@ -47,16 +47,16 @@ static double by_number(int kind, const float *z, const float *y, long count, fl
     return loss;
 }
 
-double mean_loss(const Network *net, const Node *last, int batch, float rate) {
+double mean_loss(const Network *net, const Node *last, int batch) {
     const Description *about = &net->about;
     const int is_detector = about->loss == CENTRES || about->loss == REGIONS;
     /* A row has one weight: it is a step with its class, or else an example or a step with all its numbers. */
     const long each = about->loss == SOFTMAX ? about->label_size : most(1, about->factor_size), size = last->size / each;
-    const long labels = about->label_size / each, terms = batch * (is_detector ? 1 : about->label_size);
+    const long labels = about->label_size / each, terms = (net->is_private ? 1 : batch) * (is_detector ? 1 : about->label_size);
     double loss = 0;
     for (long row = 0; row < batch * each; row++) {
         const long given = net->first * each + row;
-        const float factor = about->factor_size ? net->factors[given] : 1, own_rate = rate * factor / terms;
+        const float factor = about->factor_size ? net->factors[given] : 1, own_rate = net->rate * factor / terms;
         const float *z = last->result + row * size, *y = net->labels + given * labels;
         float *d = last->due + row * size;
         if (about->loss == SOFTMAX) loss += factor * softmax_cross_entropy(z, *y, size, own_rate, d);

@@ -11,12 +11,12 @@ static void answer(Network *net, int batch) {
         if (node->operator->forward) node->operator->forward(net, node, batch);
 }
 
-double learn(Network *net, int batch, float factor) {
+double learn(Network *net, int batch) {
     Node *const input = net->nodes, *const last = input + net->about.step_count;
     net->training = 1;
     input->result += net->first * input->size;
     answer(net, batch);
-    const double loss = mean_loss(net, last, batch, net->rate * factor);
+    const double loss = mean_loss(net, last, batch);
     for (Node *node = input; node <= last; node++) node->has_due = 0;
     for (Node *node = last; node > input; node--) if (node->learns) node->operator->backward(net, node, batch);
     input->result -= net->first * input->size;
@@ -36,7 +36,7 @@ void PUBLIC(network_answer)(Network *net, int batch) {
 double PUBLIC(network_learn)(Network *net, int batch, int mode, float rate, float share) {
     const unsigned before = flush_subnormals();
     net->mode = mode, net->rate = rate, net->share = share;
-    const double loss = learn(net, batch, 1);
+    const double loss = learn(net, batch);
     restore_subnormals(before);
     return loss;
 }

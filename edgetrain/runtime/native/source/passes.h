@@ -5,8 +5,7 @@
 #include "linkage.h"
 #include "network.h"
 
-/* Return the mean loss of `batch` examples from `net->first` on. Use `net->rate` times its gradients as `net->mode` says; the loss's
-   own part of them, without penalties, is also multiplied by `factor`. */
-double learn(Network *net, int batch, float factor) LINKED(learn);
+/* Return the mean loss of `batch` examples from `net->first` on. Use `net->rate` times its gradients as `net->mode` says. */
+double learn(Network *net, int batch) LINKED(learn);
 
 #endif

@@ -110,7 +110,7 @@ void PUBLIC(private_add)(Network *net, int batch, double clip_norm, double units
     EACH_STORED together = 1;
     net->is_private = 1, net->mode = STORE, net->rate = 1;
     for (net->first = 0; net->first < batch; net->first += together) {
-        learn(net, together, together);
+        learn(net, together);
         for (long b = net->first; b < net->first + together; b++) clip(net, b, clip_norm, units, total);
     }
     net->is_private = net->first = 0;
