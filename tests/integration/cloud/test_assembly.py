@@ -56,7 +56,7 @@ def test_it_is_made_again_when_a_source_changes(project, tmp_path):
     assert assembly(tmp_path / "cache", print, project) == first
 
 
-@pytest.mark.parametrize("name", ["network.c", "dense.h", "libraries/engine-linux-x86_64.so"])
+@pytest.mark.parametrize("name", ["source/network.c", "source/dense.h", "libraries/engine-linux-x86_64.so"])
 def test_it_is_made_again_when_the_engine_changes(project, tmp_path, name):
     first = assembly(tmp_path / "cache", print, project)
     changed = project / "edgetrain" / "runtime" / "native" / name

@@ -41,16 +41,16 @@ import numpy as np
 import real_handler
 from edgetrain.rounds import train_client as step
 
-encode = step.weights.encode
+buffers = step.weights.buffers
 
 
 def lie(tensors, metadata):
     if metadata["client"] == "client-000":
         tensors = {name: np.full_like(tensor, np.nan) for name, tensor in tensors.items()}
-    return encode(tensors, metadata)
+    return buffers(tensors, metadata)
 
 
-step.weights.encode = lie
+step.weights.buffers = lie
 handler = real_handler.handler
 """
 #: States whose functions cache the training program.
