@@ -144,11 +144,13 @@ def _applied(x: Any) -> Callable[[Any], Any]:
 def batch_normalizations() -> Any:
     def ends(x: Any) -> list[Any]:
         norm = layers.BatchNormalization
-        a = through(x, norm(), conv(5, 3, activation=None, use_bias=False), norm(momentum=0.8), layers.ReLU())
+        first = ops.tanh(norm()(x))  # without a curve, the next normalisation would nearly cancel this one's gradients
+        a = through(first, conv(5, 3, activation=None, use_bias=False), norm(momentum=0.8), layers.ReLU())
         b = layers.ReLU()(through(a, conv(5, 3), norm(center=False)) + a)
         c = norm(scale=False, epsilon=0.1)(b) + b
         d = through(c, conv(19, 2), layers.MaxPooling2D(), norm(center=False, scale=False), layers.Activation("silu"))
-        return [d, through(c, layers.Flatten(), layers.Dense(7, use_bias=False), norm(epsilon=0.1), layers.ReLU(1.0))]
+        e = through(c, layers.Flatten(), layers.Dense(7, use_bias=False), norm(epsilon=0.1), layers.ReLU(1.0))
+        return [first, d, e]
 
     return graph((6, 5, 3), ends)
 

@@ -22,6 +22,7 @@ from edgetrain.rounds import evaluate_model
 from edgetrain.rounds.run_loop import execute_run
 from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.runtime import private_steps, updates
+from edgetrain.runtime.native import engine
 from edgetrain.sdk.arguments import Given, task_and_data
 from edgetrain.sdk.data_options import DataOptions
 from edgetrain.sdk.importing import import_task
@@ -197,7 +198,8 @@ def test_an_example_reaches_the_public_only_through_the_noisy_gradients(tmp_path
     """If no example adds to them, two federations that differ in one training example must publish the same bytes."""
     monkeypatch.setattr(secrets, "token_bytes", lambda size=32: bytes(size))
     monkeypatch.setattr(secrets, "token_hex", lambda size: "a" * 2 * size)
-    monkeypatch.setattr(private_steps, "_clipped_sum", lambda gradients, _: np.zeros(gradients.shape[1], np.int64))
+    for module in (private_steps, engine):
+        monkeypatch.setattr(module, "CLIPPED_UNITS", 0.0)
     options = {name: value for name, value in PUBLIC.items() if name != "statistics_epsilon"}
     both, ids = [], set()
     for name in ("extreme", "usual"):
