@@ -18,7 +18,8 @@ def undocumented(value: Any) -> Any:
 
 @pytest.mark.parametrize("kind", ["service-2", "endpoint-rule-set-1", "paginators-1"])
 def test_everything_else_is_as_botocore_reads_it(kind: str) -> None:
-    lean, whole = (loader.load_service_model("s3", kind) for loader in (model_loader(), create_loader()))
+    fresh = model_loader.__wrapped__()  # the shared loader's models change when other tests use them
+    lean, whole = (loader.load_service_model("s3", kind) for loader in (fresh, create_loader()))
     assert json.dumps(undocumented(lean)) == json.dumps(undocumented(whole))
 
 
