@@ -34,7 +34,7 @@ class LeanFiles(JSONFileLoader):
     """Reads botocore's files without their documentation, into plain dicts that share equal texts, which halves their memory."""
 
     def load_file(self, file_path: str) -> Any:
-        """Return the content of the file with this path and the suffix `.json` or `.json.gz`, or None if there is none."""
+        """Parse `file_path` plus `.json` or `.json.gz`. Return None if neither file exists."""
         for suffix, decode in ((".json", bytes), (".json.gz", gzip.decompress)):
             if (path := Path(file_path + suffix)).is_file():
                 return json.loads(decode(path.read_bytes()), object_pairs_hook=_lean)

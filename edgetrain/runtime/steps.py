@@ -63,7 +63,7 @@ class Batch:
 
 @dataclass(frozen=True)
 class Rule:
-    """How gradients change the weights, which are known by their positions. Those that are not `learned` are statistics."""
+    """The settings of a weight update. `learned` has the indices of the trainable weights; the others are statistics."""
 
     learned: Sequence[int] = ()
     optimizer: Optimizer | None = None

@@ -178,6 +178,6 @@ class NativeEngine:
 
 
 def _room(steps: Sequence[LaidStep], spec: TaskSpec) -> int:
-    """Return for how many examples the network has memory. A dense layer reads its weights once for all of them."""
+    """Return the batch size to allocate. Small networks infer faster in batches that are larger than a step's."""
     numbers = spec.seen.size + sum(max(laid.shapes.result.size, laid.shapes.largest) for laid in steps)
     return max(spec.program_batch, min(MOST_INFERRED, CACHED_NUMBERS // numbers))

@@ -50,7 +50,7 @@ ONE_PIXEL: Final = Window()
 
 @dataclass(frozen=True)
 class Shapes:
-    """What C needs beyond a step's own fields."""
+    """The computed shapes and sizes of a step."""
 
     result: Image
     #: The result before the pooling that directly follows a convolution.
@@ -73,7 +73,7 @@ class Kind:
 
 
 def image_of(shape: Dimensions) -> Image:
-    """Return the image that stands for one example of this shape."""
+    """Convert an example's shape into height, width and channels."""
     return Image(*(1, 1, 1, *shape)[-RANK_OF_IMAGE:]) if len(shape) <= RANK_OF_IMAGE else Image(1, 1, prod(shape))
 
 
