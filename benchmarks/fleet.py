@@ -45,7 +45,6 @@ from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.sdk import devices
 from edgetrain.sdk.connection import Connection
 from edgetrain.sdk.data import Split
 from edgetrain.sdk.federation import Federation, connect
@@ -53,6 +52,7 @@ from edgetrain.sdk.importing import import_task
 from edgetrain.sdk.outputs import read_outputs
 from edgetrain.sdk.publisher import connect_publisher
 from edgetrain.stores.base import read_record
+from edgetrain.stores.enrolling import enrol
 from edgetrain.stores.starting import start_or_resume
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
@@ -141,7 +141,7 @@ def enrolled(connection: Connection, url: str, name: str, folder: Path) -> Devic
     """Enrol a device and return its API."""
     publisher, store = connect_publisher(connection)
     http, disk = UrllibHttp(), Disk()
-    code = devices.enrol(store, publisher, name, url, datetime.now(UTC)).code
+    code = enrol(store, publisher, name, url, datetime.now(UTC)).code
     return DeviceApi(join(folder, url, code, http, disk), device_key(folder, disk), http)
 
 

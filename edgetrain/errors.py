@@ -387,6 +387,14 @@ class SiteInvalid(UsageError):
     """A site's invitation or policy is wrong, has expired, or is meant for another account."""
 
 
+class NameTaken(UsageError):
+    """An enrolled device, or a site that has joined, already has this name."""
+
+
+class RolloutChanged(UsageError):
+    """The task has another roll-out than the one that should be rolled back."""
+
+
 class DeviceNotFound(UsageError):
     """There is no device with this name or id."""
 

@@ -3,6 +3,7 @@
 Rounds count from 1. `globals/00000` holds the initial weights; round r starts from `globals/(r-1)` and writes `globals/r`.
 """
 
+import hashlib
 import re
 from typing import Final
 
@@ -25,6 +26,13 @@ def checked_id(value: str, what: str) -> str:
 def is_id(value: str) -> bool:
     """Return whether `value` may be part of a key."""
     return _ID.fullmatch(value) is not None
+
+
+def run_id_from(execution_name: str) -> str:
+    """Return the execution's name if it is valid in a key, otherwise a digest of it."""
+    if is_id(execution_name):
+        return execution_name
+    return "run-" + hashlib.sha256(execution_name.encode()).hexdigest()[:32]
 
 
 # --- DataBucket --------------------------------------------------------------------------------------
@@ -344,7 +352,7 @@ def round_statistics(run_id: str, round_number: int) -> str:
 def run_report(run_id: str, execution: str) -> str:
     """Return the key of the report written at the end of one execution of a run.
 
-    `execution` is the execution's id (`rounds.start_run.run_id_from`).
+    `execution` is the execution's id (`run_id_from`).
     """
     return f"runs/{run_id}/reports/{execution}.html"
 
@@ -446,9 +454,17 @@ def keeper_round(nonce: str, run_id: str, round_number: int) -> tuple[str, str]:
 
 
 LEDGER_DEVICES: Final = "DEVICES"
+#: The devices in the order of their names, and how far those that earlier versions enrolled have been added.
+LEDGER_DEVICE_NAMES: Final = "DEVICE-NAMES"
+LEDGER_NAMES_PROGRESS: Final = ("DEVICE-NAMES-PROGRESS", "PROGRESS")
 LEDGER_ENROLMENTS: Final = "ENROLMENTS"
 LEDGER_ROLLOUTS: Final = "ROLLOUTS"
 LEDGER_REPORTS: Final = "DEVICE-REPORTS"
+
+
+def ledger_device_name(name: str, device: str) -> str:
+    """Return a device's sort key among the names. Revoked devices may share their name with another one."""
+    return f"{name}#{device}"
 
 
 def ledger_report(device: str, task: str) -> str:

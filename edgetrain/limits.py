@@ -127,6 +127,14 @@ RUNS_PAGE: Final = 20
 ROUNDS_PAGE: Final = 100
 RUN_RATE: Final = 1  # each start costs what the run costs
 RUN_BURST: Final = 5
+PLAN_RATE: Final = 5  # a form asks while its user types
+PLAN_BURST: Final = 20
+OPERATOR_RATE: Final = 10  # changes of models, devices and sites
+OPERATOR_BURST: Final = 50
+PROMOTION_SECONDS: Final = 30 * 60  # for SageMaker to replace an endpoint's containers, which usually takes minutes
+FLEET_PAGE: Final = 100
+DEFAULT_FLEET_PAGE: Final = 25
+NAMES_AT_ONCE: Final = 500  # devices of earlier versions that one request adds to the index of names
 
 # Feedback: pictures with corrected boxes.
 FEEDBACK_OBJECTS: Final = 200  # per picture

@@ -13,7 +13,7 @@ from edgetrain.cdk.nag import acknowledge
 from edgetrain.cdk.physical_names import life_of_stack
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
-from edgetrain.contracts.scopes import RESOURCE_SERVER, SCOPES
+from edgetrain.contracts.scopes import OPERATORS, RESOURCE_SERVER, SCOPES
 from edgetrain.errors import UsageError
 
 #: `-c sign_in_domain=...` replaces the prefix that is derived from account and stack.
@@ -66,6 +66,9 @@ class IdentityStack(Stack):
             "Reviewers", group_name=REVIEWERS, description="Review feedback for the training (docs/feedback.md)"
         )
         pool.add_group("Admins", group_name=ADMINS, description="Start and stop runs (docs/api.md)")
+        pool.add_group(
+            "Operators", group_name=OPERATORS, description="Manage runs, models, devices and sites (docs/api.md)"
+        )
         domain = pool.add_domain(
             "SignIn",
             cognito_domain=cognito.CognitoDomainOptions(domain_prefix=domain_prefix or own_domain_prefix()),

@@ -21,7 +21,15 @@ KEYS: Final = frozenset(
         *("target", "architecture", "encryption", "prefix"),
         *("serve", "serverless_memory", "serverless_concurrency", "instance_type", "image_uri"),
         *("training_instance_type", "training_image_uri", "retrain", "retrain_feedback", "notebook_instance_type"),
-        *("cors_origins", "keep_images", "sign_in_domain", "web_domain", "web_certificate", "web_price_class"),
+        *(
+            "cors_origins",
+            "keep_images",
+            "api_rollouts",
+            "sign_in_domain",
+            "web_domain",
+            "web_certificate",
+            "web_price_class",
+        ),
         *("alarm_email", "alarm_topic_arn", "lambda_concurrency", "mask_keeper", "mask_keeper_min_clients"),
         *("keep_updates_days", "client_memory_size", "server_memory_size", "site"),
     }

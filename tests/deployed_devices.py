@@ -9,8 +9,8 @@ from edgetrain.device.disk import Disk
 from edgetrain.device.enrolling import join
 from edgetrain.device.http import UrllibHttp
 from edgetrain.device.identity import device_key
-from edgetrain.sdk import devices
 from edgetrain.sdk.publisher import connect_publisher
+from edgetrain.stores.enrolling import enrol
 from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.session_cloud import Cloud
 from tests.unit.fakes.contributions import masked_of, offer_of, update_of
@@ -20,7 +20,7 @@ def enrolled_device(cloud: Cloud, name: str, folder: Path) -> DeviceApi:
     """Return an enrolled device that stores its key in `folder`."""
     publisher, fleet = connect_publisher(cloud.connection)
     url, http, disk = cloud.federation.outputs.needed("api_url"), UrllibHttp(), Disk()
-    identity = join(folder, url, devices.enrol(fleet, publisher, name, url, datetime.now(UTC)).code, http, disk)
+    identity = join(folder, url, enrol(fleet, publisher, name, url, datetime.now(UTC)).code, http, disk)
     return DeviceApi(identity, device_key(folder, disk), http)
 
 

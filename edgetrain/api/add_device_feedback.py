@@ -4,7 +4,7 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Final
 
-from edgetrain.api.callers import changing
+from edgetrain.api.callers import changing, check_not_suspended
 from edgetrain.api.catalogue import Catalogue
 from edgetrain.api.http import NO_STORE, Request, Response, parameters
 from edgetrain.api.messages import FeedbackReceipt
@@ -25,10 +25,11 @@ def add_device_feedback(
     Devices may not read what others sent, so a device sends the picture itself and not a picture id.
 
     Raises:
-        RequestRefused: the body is wrong, names something that does not exist, or the token was used before.
+        RequestRefused: the body is wrong, names something that does not exist, the token was used before, or the device is suspended.
         PictureInvalid: the bytes are not an accepted picture.
     """
     parameters(request)
+    check_not_suspended(request)
     body = json_object(request.body, EXPECTED)
     if "file" not in body:
         raise RequestRefused(f'the body has no "file": expected {EXPECTED}', code="file_missing")

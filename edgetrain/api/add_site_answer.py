@@ -7,7 +7,7 @@ import hmac
 from functools import partial
 
 from edgetrain import keys, limits
-from edgetrain.api.callers import changing, site_of
+from edgetrain.api.callers import changing, check_not_suspended, site_of
 from edgetrain.api.contributions import Rounds
 from edgetrain.api.http import NO_STORE, Request, Response, parameters, read_body
 from edgetrain.api.offered_updates import judge_update, refused, stored_update
@@ -26,6 +26,7 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
             refused as a device's would be, and then the answer is stored, so that the round does not wait for it.
     """
     parameters(request)
+    check_not_suspended(request)
     site, answer = site_of(request), read_body(request, SiteAnswer, limits.SITE_ANSWER_BYTES)
     body = _inline(answer)
     changing(devices, request)

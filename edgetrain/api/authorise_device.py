@@ -22,7 +22,7 @@ def authorise_device(devices: DeviceStore, audience: str, now: Callable[[], floa
     """Return the caller of a request by its `Authorization` header.
 
     The result has `device`, `token` and `until`, the time (in seconds since 1970) until which a used token must be remembered.
-    For a site it has its name as `site`.
+    For a site it has its name as `site`, and for a suspended caller `suspended_at`.
 
     Raises:
         TokenRefused: the device is unknown or revoked, or the token is invalid.
@@ -38,4 +38,5 @@ def authorise_device(devices: DeviceStore, audience: str, now: Callable[[], floa
     if row.revoked_at is not None:
         raise TokenRefused(f"device {claims.iss} was revoked on {row.revoked_at}")
     site = {"site": row.name} if row.is_site else {}
-    return {"device": claims.iss, "token": claims.jti, "until": str(claims.exp + AFTER_ITS_END), **site}
+    suspended = {} if row.suspended_at is None else {"suspended_at": row.suspended_at}
+    return {"device": claims.iss, "token": claims.jti, "until": str(claims.exp + AFTER_ITS_END), **site, **suspended}

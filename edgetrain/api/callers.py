@@ -4,25 +4,24 @@ Cognito assigns scopes to app clients, not to people: everyone who signs in to t
 groups in the token determine what a person may do.
 """
 
-from typing import Final
+from collections.abc import Collection
+from typing import Literal
 
 from edgetrain.api.http import Request
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
-from edgetrain.contracts.scopes import written
+from edgetrain.contracts.scopes import OPERATORS, written
 from edgetrain.errors import RequestRefused
 from edgetrain.fleet.purposes import purpose_of
 from edgetrain.stores.devices import DeviceStore
 
-ADMIN: Final = written("admin")
-REVIEW: Final = written("review")
 
-
-def belongs(request: Request, group: str, scope: str = ADMIN) -> bool:
-    """Return whether the caller is in a `group` of the user pool, or is a machine user with `scope` or with all rights."""
+def belongs(request: Request, groups: Collection[str], scope: str) -> bool:
+    """Return whether the caller is in one of these `groups` of the user pool, or is a machine user with `scope` or with all rights."""
     # API Gateway passes a list as text, `[first second]`; neither scopes nor groups have spaces in their names.
-    groups = request.claims.get("cognito:groups", "").removeprefix("[").removesuffix("]").split()
-    return group in groups or not {ADMIN, scope}.isdisjoint(request.claims.get("scope", "").split())
+    own = request.claims.get("cognito:groups", "").removeprefix("[").removesuffix("]").split()
+    scopes = request.claims.get("scope", "").split()
+    return any(group in own for group in groups) or not {written("admin"), written(scope)}.isdisjoint(scopes)
 
 
 def check_reviewer(request: Request) -> None:
@@ -31,7 +30,7 @@ def check_reviewer(request: Request) -> None:
     Raises:
         RequestRefused: the caller is not a reviewer.
     """
-    if not belongs(request, REVIEWERS, REVIEW):
+    if not belongs(request, [REVIEWERS], "review"):
         raise RequestRefused(
             "only reviewers may read and review feedback: the operator can grant the role with `edgetrain users reviewer NAME`",
             code="not_a_reviewer",
@@ -39,8 +38,8 @@ def check_reviewer(request: Request) -> None:
 
 
 def is_admin(request: Request) -> bool:
-    """Return whether the caller is an administrator."""
-    return belongs(request, ADMINS)
+    """Return whether the caller is an administrator, who may start runs and read their reports. Operators are, too."""
+    return belongs(request, [ADMINS, OPERATORS], "runs")
 
 
 def check_admin(request: Request) -> None:
@@ -51,8 +50,34 @@ def check_admin(request: Request) -> None:
     """
     if not is_admin(request):
         raise RequestRefused(
-            "only administrators may start and stop runs: the operator can grant the role with `edgetrain users admin NAME`",
+            "only administrators may plan, start and stop runs: the operator can grant the role with `edgetrain users admin NAME`",
             code="not_an_admin",
+        )
+
+
+def check_operator(request: Request, scope: Literal["release", "fleet"]) -> None:
+    """Check that the caller is an operator, or a machine user with this scope.
+
+    Raises:
+        RequestRefused: the caller is neither.
+    """
+    if not belongs(request, [OPERATORS], scope):
+        raise RequestRefused(
+            f"only operators may do this: give a person the role with `edgetrain users operator NAME`, or a script the scope {scope}",
+            code="not_an_operator",
+        )
+
+
+def check_not_suspended(request: Request) -> None:
+    """Check that an operator has not suspended the calling device or site.
+
+    Raises:
+        RequestRefused: one has.
+    """
+    if since := request.caller.get("suspended_at"):
+        raise RequestRefused(
+            f"the federation's operator has suspended this client since {since}, and can lift the suspension",
+            code="client_set_aside",
         )
 
 

@@ -10,7 +10,8 @@ from edgetrain import keys
 from edgetrain.api.http import WHOLE, shown
 from edgetrain.api.ports import VersionStore
 from edgetrain.contracts import Contract, DetectorSpec, Manifest, ServedPointer, TaskSpec
-from edgetrain.errors import DataInvalid, ObjectNotFound, RequestRefused
+from edgetrain.detection.versions import check_detector
+from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, RequestRefused
 
 Record = TypeVar("Record", bound=Contract)
 #: Number of cached manifests in a warm function; each has a few kilobytes.
@@ -30,16 +31,19 @@ class Catalogue:
         Raises:
             RequestRefused: the task has no published version, or its name is invalid.
         """
-        prefix = keys.models_prefix(checked_task(task))
-        paths = (key.removeprefix(prefix).split("/") for key in self._store.keys(prefix))
-        numbers = [
-            int(parts[0])
-            for parts in paths
-            if len(parts) == 2 and parts[1] == keys.MANIFEST_FILE and WHOLE.fullmatch(parts[0])
-        ]
-        if not numbers:
+        numbers = self.published(checked_task(task)).get(task)
+        if numbers is None:
             raise _no_task(task)
-        return sorted(numbers, reverse=True)
+        return numbers
+
+    def published(self, task: str | None = None) -> dict[str, list[int]]:
+        """Return the published versions by task, newest first: those of all tasks, or of one."""
+        found: dict[str, list[int]] = {}
+        for key in self._store.keys(keys.models_prefix(task)):
+            parts = key.removeprefix(keys.models_prefix()).split("/")
+            if len(parts) == 3 and parts[2] == keys.MANIFEST_FILE and WHOLE.fullmatch(parts[1]):
+                found.setdefault(parts[0], []).append(int(parts[1]))
+        return {name: sorted(numbers, reverse=True) for name, numbers in found.items()}
 
     def manifest_bytes(self, task: str, version: int) -> bytes:
         """Return a version's manifest as stored.
@@ -61,6 +65,26 @@ class Catalogue:
         """
         return _record(Manifest, self.manifest_bytes(task, version), f"the manifest of {task}, version {version}")
 
+    def detector(self, task: str, version: int, runners: str) -> Manifest:
+        """Return the manifest of a version that `runners` should run: endpoints or devices.
+
+        Raises:
+            RequestRefused: there is no such version, or it is not a detector.
+        """
+        manifest = self.manifest(task, version)
+        try:
+            check_detector(manifest, runners)
+        except ModelNotFound as error:
+            raise RequestRefused(str(error), code="not_a_detector") from error
+        return manifest
+
+    def served_pointer(self, task: str) -> str | None:
+        """Return the content of a task's `served.json`, or None before its first promotion."""
+        try:
+            return self._store.get(keys.served_pointer(checked_task(task))).decode(errors="replace")
+        except ObjectNotFound:
+            return None
+
     def labelled(self, task: str, first_versions: Mapping[str, int | None]) -> int | None:
         """Return the version whose classes the task's endpoint returns; for a task without an endpoint, the newest version.
 
@@ -69,14 +93,13 @@ class Catalogue:
         Raises:
             RequestRefused: the task has neither an endpoint nor a published version.
         """
-        try:
-            pointer = self._store.get(keys.served_pointer(checked_task(task)))
-        except ObjectNotFound:
+        pointer = self.served_pointer(task)
+        if pointer is None:
             if task in first_versions and first_versions[task] is None:
                 return None
             newest, *_ = self.versions(task)
             return first_versions.get(task, newest)
-        return _record(ServedPointer, pointer, f"the record of the live version of {task}").version
+        return _record(ServedPointer, pointer.encode(), f"the record of the live version of {task}").version
 
     def labels(self, task: str, version: int) -> tuple[str, ...]:
         """Return the names of a version's classes.

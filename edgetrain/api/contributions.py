@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
+from edgetrain.api.callers import check_not_suspended
 from edgetrain.api.http import Request, shown
 from edgetrain.api.ports import Uploads
 from edgetrain.contracts import ClientKind, OpenRound, StoredFile, TaskSpec, TicketRow
@@ -73,7 +74,12 @@ class Sender:
 
 
 def sender_of(request: Request) -> Sender:
-    """Return the sender that the authoriser identified."""
+    """Return the sender that the authoriser identified.
+
+    Raises:
+        RequestRefused: an operator has suspended it.
+    """
+    check_not_suspended(request)
     if "device" in request.caller:
         return Sender("device", request.caller["device"])
     return Sender("browser", _digest(request.claims["sub"]))

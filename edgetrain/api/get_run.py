@@ -5,7 +5,7 @@ from edgetrain.api.callers import is_admin
 from edgetrain.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.api.queries import RunQuery
 from edgetrain.api.run_messages import WatchedRun
-from edgetrain.api.runs import Runs
+from edgetrain.api.runs import Runs, measured_rounds
 from edgetrain.api.watched_rounds import WatchedRounds
 
 
@@ -17,17 +17,14 @@ def get_run(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     """
     after = read_query(request, RunQuery).after or 0
     state = runs.state(request.path["run"])
-    row = state.row
-    done = row.rounds_done - (
-        row.is_reported and row.rounds_done > 0 and state.status != "SUCCEEDED"
-    )  # its metrics are to come
+    row, done, admin = state.row, measured_rounds(state), is_admin(request)
     finished = rounds.finished(row.run_id, range(after + 1, min(after + limits.ROUNDS_PAGE, done) + 1))
     last = after + len(finished)
     reply = WatchedRun(
-        run=runs.entry(state, admin=is_admin(request)),
+        run=rounds.described(runs.entry(state, admin=admin), done),
         rounds=tuple(round_ for round_ in finished if round_ is not None),
         after=last,
         more=last < done,
-        live=rounds.live(row) if state.status == "RUNNING" else None,
+        live=rounds.live(row, admin=admin) if state.status == "RUNNING" else None,
     )
     return Response(200, reply, {"Cache-Control": NO_STORE})

@@ -21,12 +21,14 @@ FRESH_SECONDS: Final = 2
 def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Response:
     """Return the site's work in the run `run`, or else its oldest. Work that it has answered, or that nobody waits for, is over.
 
+    A suspended site gets none.
+
     Raises:
         RequestRefused: the caller is not a site, or a parameter is wrong.
     """
     site, run_id, now = site_of(request), read_query(request, SiteWorkQuery).run, rounds.now()
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
-    for job in sorted(jobs, key=lambda job: job.opened_at):
+    for job in () if "suspended_at" in request.caller else sorted(jobs, key=lambda job: job.opened_at):
         if job.outcome.result is None and _is_awaited(rounds, job, now):
             sites.change_job(site, job.terms.run_id, partial(_asked, job), job)
             training = (

@@ -4,6 +4,7 @@ import re
 from codecs import BOM_UTF8
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from functools import cache
 from typing import Any, Final, TypeVar, get_args
 from urllib.parse import parse_qsl
@@ -45,6 +46,8 @@ class Request:
     body: bytes = b""
     caller: Mapping[str, str] = field(default_factory=dict)
     claims: Mapping[str, str] = field(default_factory=dict)
+    #: The route as API Gateway writes it: `GET /labels/{task}`.
+    route: str = ""
 
 
 @dataclass(frozen=True)
@@ -54,6 +57,16 @@ class Response:
     status: int
     body: Any = None
     headers: Mapping[str, str] = field(default_factory=dict)
+
+
+def fresh(body: Any) -> Response:
+    """Return a successful response that must not be cached."""
+    return Response(200, body, {"Cache-Control": NO_STORE})
+
+
+def utc(seconds: float, timespec: str = "milliseconds") -> str:
+    """Format seconds since 1970 as in responses: UTC, ISO 8601."""
+    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec=timespec)
 
 
 def shown(value: str) -> str:

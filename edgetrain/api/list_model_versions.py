@@ -1,9 +1,14 @@
 """`GET /models/{task}/versions`: list the published versions in pages, newest first."""
 
+from collections.abc import Mapping
+from typing import Any
+
 from edgetrain.api.catalogue import Catalogue
 from edgetrain.api.http import REVALIDATE, Request, Response, read_query
 from edgetrain.api.messages import Version, VersionFile, Versions
 from edgetrain.api.queries import VersionsQuery
+from edgetrain.api.run_messages import Epsilon
+from edgetrain.api.watched_rounds import shown_of
 from edgetrain.contracts import Manifest
 from edgetrain.federated.privacy.conditions import conditions_of
 
@@ -35,4 +40,12 @@ def _version(manifest: Manifest) -> Version:
         metrics=manifest.metrics,
         lineage=manifest.lineage,
         privacy=conditions_of(manifest),
+        shown=shown_of(manifest.metrics) if manifest.metrics else None,
+        epsilon=_epsilon(manifest.lineage),
     )
+
+
+def _epsilon(lineage: Mapping[str, Any]) -> Epsilon | None:
+    if "example_epsilon" in lineage:
+        return Epsilon(unit="example", epsilon=lineage["example_epsilon"], delta=lineage["example_delta"])
+    return Epsilon(unit="client", epsilon=lineage["epsilon"], delta=lineage["delta"]) if "epsilon" in lineage else None

@@ -1,19 +1,22 @@
 """`GET /runs`: list the runs with their status in pages, newest first."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 from edgetrain import limits
 from edgetrain.api.callers import is_admin
 from edgetrain.api.http import NO_STORE, Request, Response, read_query, shown
 from edgetrain.api.queries import RunsQuery
 from edgetrain.api.run_messages import RunList
-from edgetrain.api.runs import Runs
+from edgetrain.api.runs import Runs, measured_rounds
+from edgetrain.api.watched_rounds import AT_ONCE, WatchedRounds
 from edgetrain.errors import RequestRefused
 
 
-def list_runs(runs: Runs, request: Request) -> Response:
+def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     """Return one page. `task` selects runs, `next` is the value from the previous page.
 
     The ledger sorts rows by id and not by time, so all rows are read and sorted here: a thousand runs are half a megabyte, one request.
-    The status is looked up only for the runs on the page.
+    Status, privacy and metric are looked up only for the runs on the page.
 
     Raises:
         RequestRefused: a parameter is wrong.
@@ -29,8 +32,12 @@ def list_runs(runs: Runs, request: Request) -> Response:
             )
         rows = rows[ids.index(query.next) + 1 :]
     page, admin = rows[: limits.RUNS_PAGE], is_admin(request)
+    states = [runs.settled(row) for row in page]
+    entries = [runs.entry(state, admin=admin) for state in states]
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        described = tuple(pool.map(rounds.described, entries, map(measured_rounds, states)))
     reply = RunList(
-        runs=tuple(runs.entry(runs.settled(row), admin=admin) for row in page),
+        runs=described,
         next=page[-1].run_id if len(rows) > len(page) else None,
     )
     return Response(200, reply, {"Cache-Control": NO_STORE})

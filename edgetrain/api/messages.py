@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field
 
 from edgetrain import limits
+from edgetrain.api.run_messages import Epsilon, ShownMetric
 from edgetrain.contracts import Contract, FeedbackStatus, Identifier, ObjectRow, PrivacyCondition, Sha256
 
 Share = Annotated[float, Field(ge=0, le=1)]
@@ -65,6 +66,8 @@ class Version(Contract):
     privacy: tuple[PrivacyCondition, ...] = Field(
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
     )
+    shown: ShownMetric | None = Field(default=None, description="The metric to show; null if it has none.")
+    epsilon: Epsilon | None = None
 
 
 class Versions(Contract):

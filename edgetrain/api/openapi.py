@@ -19,7 +19,8 @@ from edgetrain.api.http import REVALIDATE, Request, Response, parameters, proper
 from edgetrain.api.messages import ErrorReply, GatewayReply
 from edgetrain.api.openapi_errors import GATEWAY, JSON, Json, header, refusal, refusals
 from edgetrain.api.queries import TASK, VERSION
-from edgetrain.api.routes import ROUTES, ApiRoute, Reply
+from edgetrain.api.routes import ROUTES
+from edgetrain.api.routes.base import ApiRoute, Reply
 from edgetrain.contracts import Availability, scopes
 
 #: Placeholder in the documentation's copy: a deployed API inserts its own URL.
@@ -31,8 +32,10 @@ TAGS: Final = {
     "detections": "Object detection",
     "feedback": "Corrected pictures for training",
     "models": "Published versions",
+    "releases": "Which versions endpoints and devices run",
     "rounds": "For browsers that train in a federation's rounds (docs/clients.md)",
     "runs": "Federated runs and their progress",
+    "fleet": "For operators of devices and sites",
     "devices": "For enrolled devices (docs/devices.md)",
     "description": "This document",
 }
@@ -40,6 +43,8 @@ PATH_PARAMETERS: Final[dict[str, Json]] = {
     "task": {"schema": TASK, "example": "objects"},
     "version": {"schema": VERSION, "example": 1},
     "run": {"schema": TASK, "example": samples.RUN["run_id"]},
+    "device": {"schema": TASK, "description": "The device's id", "example": "0" * 32},
+    "site": {"schema": TASK, "description": "The site's name", "example": "north"},
     "id": {"schema": TASK, "example": samples.CORRECTION_ID},
 }
 ROUND_ID: Final[Json] = {"description": "The ticket's `round_id`", "schema": {"type": "string"}}

@@ -79,6 +79,18 @@ class RunQuery(Contract):
     )
 
 
+class FleetQuery(Contract):
+    """`GET /devices` and `GET /sites`."""
+
+    prefix: str | None = Field(
+        default=None, pattern="^[A-Za-z0-9_-]{1,64}$", description="Only names that begin with this, case-sensitive"
+    )
+    limit: int = Field(
+        default=limits.DEFAULT_FLEET_PAGE, ge=1, le=limits.FLEET_PAGE, description="Maximum number on a page"
+    )
+    next: str | None = Field(default=None, pattern="^[A-Za-z0-9_~-]{1,129}$", description=NEXT)
+
+
 class WorkQuery(Availability):
     """`GET /device/tasks/next`."""
 

@@ -79,6 +79,23 @@ CODES: Final[dict[str, Meaning]] = {
     "feedback_not_found": Meaning(NOT_FOUND, "The task has no feedback with this id."),
     "run_not_found": Meaning(NOT_FOUND, "There is no run with this id."),
     "not_an_admin": Meaning(FORBIDDEN, "The caller is not an administrator (`edgetrain users admin NAME`)."),
+    "not_an_operator": Meaning(FORBIDDEN, "The caller is not an operator (`edgetrain users operator NAME`)."),
+    "not_a_detector": Meaning(
+        CONFLICT, "The version is not a detector, so neither an endpoint nor a device can run it."
+    ),
+    "worse_than_constant": Meaning(CONFLICT, "The detector does not beat a constant box, and `force` is not set."),
+    "promotion_not_found": Meaning(NOT_FOUND, "The task has no promotion with this id."),
+    "version_damaged": Meaning(CONFLICT, "A file of the version, or its signature, does not match its manifest."),
+    "signing_disabled": Meaning(
+        FORBIDDEN, "The deployment does not let the API sign roll-outs (`-c api_rollouts=no`)."
+    ),
+    "nothing_to_roll_back": Meaning(CONFLICT, "The task's roll-out has no previous version."),
+    "rollout_changed": Meaning(CONFLICT, "The task's roll-out does not have this `sequence`."),
+    "device_not_found": Meaning(NOT_FOUND, "There is no device with this id."),
+    "site_not_found": Meaning(NOT_FOUND, "No site with this name has joined."),
+    "name_taken": Meaning(CONFLICT, "An enrolled device, or a site that has joined, has this name."),
+    "not_confirmed": Meaning(BAD_REQUEST, "`confirm` is not the name of the device or site."),
+    "revoked": Meaning(CONFLICT, "The device's or site's key was revoked, which is final."),
     "run_input_invalid": Meaning(
         BAD_REQUEST, "A field of the run's input is unknown, missing, or has an invalid value."
     ),
@@ -88,7 +105,7 @@ CODES: Final[dict[str, Meaning]] = {
     ),
     "client_set_aside": Meaning(
         FORBIDDEN,
-        "The client is suspended, because too many of its updates in a row were refused (`edgetrain devices restore CLIENT`).",
+        "The client is suspended, by an operator or after too many refused updates in a row (`edgetrain devices restore CLIENT`).",
     ),
     "too_many_browsers": Meaning(FORBIDDEN, "Too many new browsers have joined with this account today."),
     "ticket_of_another": Meaning(FORBIDDEN, "The ticket belongs to another client."),

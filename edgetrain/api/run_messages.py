@@ -1,15 +1,45 @@
-"""The API's responses about runs, as contracts. They name no client; only the report does, for those who may read it."""
+"""The API's responses about runs, as contracts. They name clients only to those who may read the report, which names them."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.contracts import ClientKind, Contract, Identifier, RoundNumber
+from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier, RoundNumber
 from edgetrain.contracts.executions import Status
 
 ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
 RoundState = Literal["training", "summing", "testing"]
+
+
+class ShownMetric(Contract):
+    """The metric by which a task's rounds are compared."""
+
+    name: str = Field(description="Name in `metrics` and `spread`.", examples=["accuracy"])
+    title: str = Field(examples=["Accuracy"])
+    is_share: bool = Field(description="True for values from 0 to 1, which are shown in per cent.")
+    is_error: bool = Field(description="Lower is better.")
+
+
+class Epsilon(Contract):
+    """A model's privacy loss, for whole clients (docs/privacy.md) or for single examples (docs/example_privacy.md)."""
+
+    unit: Literal["client", "example"]
+    epsilon: float | None = Field(description="Null before the first round, or if the model has no epsilon.")
+    delta: float
+
+
+class RunPrivacy(Epsilon):
+    """The privacy loss of a run's latest model."""
+
+    planned_epsilon: float | None = Field(description="That of the input; null if the input sets the noise instead.")
+
+
+class RunResult(Contract):
+    """The metric of a run's last finished round."""
+
+    shown: ShownMetric
+    value: float
 
 
 class RunEntry(Contract):
@@ -24,6 +54,10 @@ class RunEntry(Contract):
     stopped_at: str | None = Field(description="null if the run is running, or ended more than 90 days ago.")
     model_version: int | None = Field(description="The published version.")
     error: str | None = Field(description="Message of the error, if the run failed.")
+    strategy: str | None = Field(default=None, description="Null while the run is being started, or if it was refused.")
+    is_masked: bool = Field(default=False, description="True with secure aggregation.")
+    privacy: RunPrivacy | None = None
+    result: RunResult | None = None
 
 
 class RunList(Contract):
@@ -50,15 +84,6 @@ class RefusedUpdates(Contract):
     count: int = Field(ge=1)
 
 
-class ShownMetric(Contract):
-    """The metric by which a task's rounds are compared."""
-
-    name: str = Field(description="Name in `metrics` and `spread`.", examples=["accuracy"])
-    title: str = Field(examples=["Accuracy"])
-    is_share: bool = Field(description="True for values from 0 to 1, which are shown in per cent.")
-    is_error: bool = Field(description="Lower is better.")
-
-
 class WatchedRound(Contract):
     """A finished round. It never changes."""
 
@@ -76,6 +101,19 @@ class WatchedRound(Contract):
     is_private: bool = Field(
         default=False,
         description="True in a private run: `updates` are the expected numbers, `refused` is empty, and `seconds` is 0.",
+    )
+    epsilon: float | None = Field(default=None, description="In a private run: that of the round's model, per client.")
+
+
+class Waiting(Contract):
+    """The clients for which a round waits."""
+
+    kind: Literal["device", "site"] = Field(description="Browsers count as devices.")
+    places: int = Field(ge=1, description="Number of their updates with which the round ends.")
+    received: int | None = Field(ge=0, description="Null in a private run.")
+    until: str = Field(description="The deadline, at which the round continues without the others. UTC, ISO 8601.")
+    sites: tuple[Identifier, ...] = Field(
+        default=(), description="The sites that have not answered. Only for administrators, and not in a private run."
     )
 
 
@@ -96,6 +134,7 @@ class LiveRound(Contract):
         default=False,
         description="True in a private run: `clients` are the expected numbers, and `updates` and `refused` are empty.",
     )
+    waiting: Waiting | None = Field(default=None, description="Null unless it waits for devices, browsers or sites.")
 
 
 class WatchedRun(Contract):
@@ -106,6 +145,36 @@ class WatchedRun(Contract):
     after: int = Field(ge=0, description="Send it with the next request to receive only new rounds.")
     more: bool = Field(description="True if there are more finished rounds, which can be requested at once.")
     live: LiveRound | None
+
+
+class RunCost(Contract):
+    """What a run costs on AWS by list prices, as in its report."""
+
+    dollars: float
+    rounds: int = Field(description="Number of rounds that it covers. If more are done, ask again for the rest.")
+    prices_of: str = Field(description="Date of the prices.")
+
+
+class ReportLink(Contract):
+    """The HTML report of a run."""
+
+    url: str = Field(description="Readable by a plain GET until `expires_at`, without a token. Do not log it.")
+    expires_at: str = Field(description="UTC, ISO 8601.")
+
+
+class RunDetails(Contract):
+    """A run's settings, cost and report."""
+
+    run_id: Identifier
+    task: Identifier
+    title: str = Field(description="The task's title.")
+    input: dict[str, Any] = Field(
+        description="The input with its defaults (docs/reference/run-input.md), without `cohorts`. `sites` is only for administrators."
+    )
+    client: ClientSettings
+    site_count: int = Field(ge=0)
+    cost: RunCost | None = Field(description="Null for a private run, because it would reveal the numbers of updates.")
+    report: ReportLink | None = Field(description="Only for administrators, after the run has succeeded or failed.")
 
 
 class LaunchedRun(Contract):

@@ -97,6 +97,12 @@ class Runs:
         return execution
 
 
+def measured_rounds(state: RunState) -> int:
+    """Return the number of a run's rounds that have their metrics. Sites report those of a round in the next one."""
+    row = state.row
+    return row.rounds_done - (row.is_reported and row.rounds_done > 0 and state.status != "SUCCEEDED")
+
+
 def _row_of(run_id: str, execution: Execution) -> RunRow | None:
     """Return the row that StartRun would write for the run's first execution; None if the execution's input is invalid or another run's."""
     try:

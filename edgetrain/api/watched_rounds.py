@@ -5,22 +5,38 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
-from datetime import UTC, datetime
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final
 
 from edgetrain import keys
+from edgetrain.api.http import utc
 from edgetrain.api.reasons import reason_of
-from edgetrain.api.run_messages import ByKind, LiveRound, RefusedUpdates, RoundState, ShownMetric, Spread, WatchedRound
+from edgetrain.api.run_messages import (
+    ByKind,
+    LiveRound,
+    RefusedUpdates,
+    RoundState,
+    RunEntry,
+    RunPrivacy,
+    RunResult,
+    ShownMetric,
+    Spread,
+    WatchedRound,
+)
+from edgetrain.api.waiting import waiting_of
 from edgetrain.contracts import Receipt, Refusal, RunRow, TicketRow, UpdateEntry, metric_of
+from edgetrain.errors import ObjectNotFound
+from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.ledger import Ledger
 from edgetrain.stores.run_history import RunHistory, read_run_record
+from edgetrain.stores.sites import SiteStore
 from edgetrain.stores.tickets import TicketStore
 
-#: Cache sizes of a warm function: finished rounds, and states of rounds in progress.
+#: Cache sizes of a warm function: finished rounds, states of rounds in progress, and runs.
 FINISHED: Final = 4_096
 LIVE: Final = 64
+RECORDS: Final = 256
 #: Number of records that are read concurrently. The record of a round with 10,000 clients has a few megabytes.
 AT_ONCE: Final = 4
 #: After this time the answer contains only the rounds read so far.
@@ -33,13 +49,37 @@ class WatchedRounds:
     """Rounds of all runs. Models and updates are not read."""
 
     def __init__(
-        self, records: ObjectStore, ledger: Ledger, tickets: TicketStore, *, clock: Callable[[], float] = time.time
+        self,
+        records: ObjectStore,
+        ledger: Ledger,
+        tickets: TicketStore,
+        sites: SiteStore,
+        *,
+        clock: Callable[[], float] = time.time,
     ) -> None:
-        self._records, self._clock = records, clock
+        self._records, self._tickets, self._sites, self._clock = records, tickets, sites, clock
         self._history = RunHistory(records, ledger, tickets)
         self._finished = lru_cache(FINISHED)(self._read)
         self._looked_at = lru_cache(LIVE)(self._look)
-        self._expected = lru_cache(FINISHED)(self._read_expected)
+        self._record = lru_cache(RECORDS)(partial(read_run_record, records))
+        self._privacy = lru_cache(RECORDS)(self._read_privacy)
+
+    def described(self, entry: RunEntry, done: int) -> RunEntry:
+        """Add what a run's record and its round `done` say to its entry. A run that is being started has no record yet."""
+        try:
+            given = self._record(entry.run_id).input
+        except ObjectNotFound:
+            return entry
+        last = self._finished(entry.run_id, done) if done else None
+        value = None if last is None else last.metrics.get(last.shown.name)
+        return entry.model_copy(
+            update={
+                "strategy": given.strategy.name,
+                "is_masked": given.secure_aggregation,
+                "privacy": self._privacy(entry.run_id, entry.rounds_done),
+                "result": None if last is None or value is None else RunResult(shown=last.shown, value=value),
+            }
+        )
 
     def finished(self, run_id: str, numbers: range) -> list[WatchedRound | None]:
         """Return finished rounds by their numbers, at least the first ones; None for a round whose record was deleted."""
@@ -50,33 +90,25 @@ class WatchedRounds:
                 finished += pool.map(lambda number: self._finished(run_id, number), some)
         return finished
 
-    def live(self, row: RunRow) -> LiveRound | None:
+    def live(self, row: RunRow, *, admin: bool) -> LiveRound | None:
         """Return the round in progress of a run in progress; None between two rounds."""
         number = row.rounds_done + 1
         drawn = self._history.drawn(row.run_id, number)
         if drawn is None:
             return None
-        if drawn.is_private:
-            return LiveRound(
-                round=number,
-                state=self._state(row.run_id, number),
-                started_at=_utc(drawn.started_at),
-                clients=self._expected(row.run_id),
-                updates={},
-                refused=(),
-                is_private=True,
-            )
         # The moment is part of the cache key, so entries expire.
-        moment = int(self._clock() // (1 + len(drawn.clients) / ROWS_A_SECOND))
-        return self._looked_at(row.run_id, number, moment)
+        moment = int(self._clock() // (1 + (0 if drawn.is_private else len(drawn.clients)) / ROWS_A_SECOND))
+        live = self._looked_at(row.run_id, number, moment)
+        if admin or live is None or live.waiting is None:
+            return live
+        return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
 
     def _read(self, run_id: str, number: int) -> WatchedRound | None:
         finished = self._history.evaluated(run_id, number)
         if finished is None:
             return None
-        if (
-            finished.closed.privacy is not None
-        ):  # of the round's record it has only the metrics, whose origin StartRun has checked
+        # Of a private round's record it has only epsilon and the metrics, whose origin StartRun has checked.
+        if (spent := finished.closed.privacy) is not None:
             return WatchedRound(
                 round=number,
                 updates=self._expected(run_id),
@@ -86,6 +118,7 @@ class WatchedRounds:
                 spread={},
                 seconds=0,
                 is_private=True,
+                epsilon=spent.epsilon if spent.model is None else getattr(spent.model.loss, "epsilon", None),
             )
         fields = set(Spread.model_fields)
         return WatchedRound(
@@ -99,32 +132,53 @@ class WatchedRounds:
         )
 
     def _look(self, run_id: str, number: int, _moment: int) -> LiveRound | None:
+        drawn, state, run = self._history.drawn(run_id, number), self._state(run_id, number), self._record(run_id)
+        waiting = waiting_of(run, number, self._tickets, self._sites, self._clock()) if state == "training" else None
+        if drawn is not None and drawn.is_private:
+            return LiveRound(
+                round=number,
+                state=state,
+                started_at=utc(drawn.started_at),
+                clients=self._expected(run_id),
+                updates={},
+                refused=(),
+                is_private=True,
+                waiting=waiting,
+            )
         live = self._history.in_progress(run_id, number)
         if live is None:
             return None
         functions: ByKind = {"lambda": live.functions} if live.functions else {}
         return LiveRound(
             round=number,
-            state=self._state(run_id, number),
-            started_at=_utc(live.started_at),
+            state=state,
+            started_at=utc(live.started_at),
             clients=functions | by_kind(live.tickets),
             updates=by_kind(live.receipts),
             refused=by_reason(live.refused),
+            waiting=waiting,
         )
 
-    def _read_expected(self, run_id: str) -> ByKind:
-        given = read_run_record(self._records, run_id).input
+    def _expected(self, run_id: str) -> ByKind:
+        given = self._record(run_id).input
         expected: ByKind = {"lambda": given.functions, "site" if given.sites else "device": given.devices}
         return {kind: count for kind, count in expected.items() if count}
+
+    def _read_privacy(self, run_id: str, done: int) -> RunPrivacy | None:
+        run = self._record(run_id)
+        if (examples := run.input.example_privacy) is not None:
+            epsilon = example_epsilon_after(run, done) if done else None
+            return RunPrivacy(unit="example", epsilon=epsilon, delta=examples.delta, planned_epsilon=examples.epsilon)
+        if (clients := run.input.privacy) is None:
+            return None
+        last = self._finished(run_id, done) if done else None
+        epsilon = None if last is None else last.epsilon
+        return RunPrivacy(unit="client", epsilon=epsilon, delta=clients.delta, planned_epsilon=clients.epsilon)
 
     def _state(self, run_id: str, number: int) -> RoundState:
         if self._records.find(keys.closed_round(run_id, number)) is not None:
             return "testing"
         return "training" if self._records.find(keys.sealed_round(run_id, number)) is None else "summing"
-
-
-def _utc(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec="milliseconds")
 
 
 def shown_of(metrics: Iterable[str]) -> ShownMetric:

@@ -36,7 +36,7 @@ WITHOUT_RESOURCE: Final[dict[str, str]] = {
 NO_RESOURCE: Final = "the actions of edgetrain/cdk/access.py, WITHOUT_RESOURCE: IAM defines no resources for them"
 KEY_PATTERNS: Final = (
     "keys contain ids that are generated while the application runs; the pattern is the narrowest for this kind of object "
-    "(STATES in edgetrain/cdk/rounds.py, ROUTES in stacks/edge.py)"
+    "(STATES in edgetrain/cdk/rounds.py, FUNCTIONS in stacks/routes/functions.py)"
 )
 STATE_MACHINE_TRACES_AND_LOGS: Final = tuple(
     action for action in WITHOUT_RESOURCE if action.startswith(("xray:", "logs:"))
@@ -143,9 +143,10 @@ class Access:
     runs: Objects = field(default_factory=Objects)
     models: Objects = field(default_factory=Objects)
     ledger: tuple[Rows, ...] = ()
-    #: ARNs of the endpoints that the role may invoke, and of those whose configuration it may change.
+    #: ARNs of the endpoints that the role may invoke, of those whose configuration it may change, and of those whose state it may read.
     endpoints: tuple[str, ...] = ()
     replaces_endpoints: tuple[str, ...] = ()
+    describes_endpoints: tuple[str, ...] = ()
     #: ARNs of the state machines whose waiting tasks it may complete.
     answers: tuple[str, ...] = ()
     #: True if it may describe training jobs.
@@ -165,6 +166,10 @@ class Access:
             statements.append(iam.PolicyStatement(actions=["sagemaker:InvokeEndpoint"], resources=[*self.endpoints]))
         if self.replaces_endpoints:
             statements += _replacing(storage, self.replaces_endpoints)
+        if self.describes_endpoints:
+            statements.append(
+                iam.PolicyStatement(actions=["sagemaker:DescribeEndpoint"], resources=[*self.describes_endpoints])
+            )
         if self.answers:
             statements.append(
                 iam.PolicyStatement(

@@ -41,17 +41,18 @@ class Layers(Construct):
         self.plain: tuple[lambda_.ILayerVersion, ...] = (dependencies, code)
         self.with_extra: tuple[lambda_.ILayerVersion, ...] = (dependencies, *between, code)
 
-    def with_another(self, extra: Extra) -> tuple[lambda_.ILayerVersion, ...]:
-        """Return the layers of functions that need another extra one, which the first such call creates."""
+    def with_another(self, *extras: Extra) -> tuple[lambda_.ILayerVersion, ...]:
+        """Return the layers of functions that need other extra ones, which the first such call creates."""
         dependencies, code = self.plain
-        return dependencies, *self._between(extra), code
+        return dependencies, *(self._between(*extras) if extras else ()), code
 
     def another(self, extra: Extra) -> lambda_.LayerVersion:
         """Return only another extra layer, for a function that has the others."""
         return self._between(extra)[-1]
 
-    def _between(self, extra: Extra) -> list[lambda_.LayerVersion]:
-        extras, archives = (*NEEDED_WITH.get(extra, ()), extra), self._archives
+    def _between(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
+        extras = [one for extra in wanted for one in (*NEEDED_WITH.get(extra, ()), extra)]
+        archives = self._archives
         check_size([archives.dependencies, *(getattr(archives, name) for name in extras), archives.code])
         return [*map(self._extra, extras)]
 

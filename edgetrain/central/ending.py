@@ -13,9 +13,9 @@ from edgetrain.contracts import (
     TrainingRecord,
     TrainingRequest,
 )
+from edgetrain.keys import run_id_from
 from edgetrain.rounds.fail_run import failure_of
 from edgetrain.rounds.shared import Clock, RoundStores
-from edgetrain.rounds.start_run import run_id_from
 from edgetrain.stores.base import find_record, write_record
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from edgetrain import keys
 from edgetrain.central.ending import end_training
 from edgetrain.contracts import Manifest, PromoteModelRequest, Promotion, TrainingOutcome
+from edgetrain.errors import PromotionFailed
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import find_record, read_record, write_record
 from edgetrain.stores.promotions import Begun, Promotions
@@ -57,15 +58,11 @@ def check_endpoint(
     if (ended := _ended(stores, request)) is not None:
         return ended
     promotion = Begun(request.task, request.version, request.endpoint, request.config, request.before)
-    state = promotions.state_of(promotion)
-    if state.is_changing:
-        return request
-    if state.failure is not None:
-        promotions.undo(promotion)
-        why = f"endpoint {request.endpoint} keeps its previous version: {state.failure}"
-        return request.model_copy(update={"state": "REJECTED", "why": why})
-    promotions.keep(promotion)
-    return _promoted(stores, request, clock)
+    try:
+        is_live = promotions.finish(promotion)
+    except PromotionFailed as error:
+        return request.model_copy(update={"state": "REJECTED", "why": str(error)})
+    return _promoted(stores, request, clock) if is_live else request
 
 
 def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:

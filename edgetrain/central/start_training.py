@@ -22,8 +22,8 @@ from edgetrain.errors import InvalidRunInput, ModelNotFound, TaskChanged, TaskNo
 from edgetrain.federated.data_and_program import import_command
 from edgetrain.federated.input_checks import check_same, parse_as
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
+from edgetrain.keys import run_id_from
 from edgetrain.rounds.shared import Clock, RoundStores
-from edgetrain.rounds.start_run import run_id_from
 from edgetrain.stores.base import find_record, read_record, write_record
 from edgetrain.stores.current_task import find_job_archive, read_index, read_program
 

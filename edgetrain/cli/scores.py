@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.run_documents import PrivacyPlan
+    from edgetrain.contracts.estimates import PrivacyPlan
 
 #: Numbers outside of this range are not shown with four decimals.
 LEAST: Final = 0.001

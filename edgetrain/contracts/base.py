@@ -23,6 +23,12 @@ class Contract(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid", allow_inf_nan=False)
 
 
+class Document(Contract):
+    """Base class of all documents. Every field is printed, including null ones, and is required in the schema."""
+
+    model_config = ConfigDict(json_schema_serialization_defaults_required=True)
+
+
 class FileEntry(Contract):
     """A stored file and its expected checksum."""
 

@@ -1,11 +1,11 @@
 """Devices: their enrolment, the versions that they run, and their reports."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.contracts.base import Contract, Identifier, optional
+from edgetrain.contracts.base import Contract, Document, Identifier, optional
 
 Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
@@ -44,6 +44,8 @@ class DeviceRow(Contract):
     enrolled_at: str
     revoked_at: str | None = None
     is_site: bool = Field(default=False, exclude_if=lambda is_site: not is_site)
+    #: Since then an operator has kept it from training and from sending pictures.
+    suspended_at: str | None = optional()
 
 
 class EnrolmentRequest(Contract):
@@ -143,3 +145,40 @@ class ReportRow(Contract):
     device: Identifier
     report: DeviceReport
     reported_at: str
+
+
+class EnrolmentDocument(Document):
+    """The code with which one device can enrol (`devices enrol --json`)."""
+
+    name: str
+    code: str = Field(description="Code for `edgetrain device enrol --code` on the device; it is not stored.")
+    api: str | None = Field(description="URL of the API; null if it is not deployed.")
+    expires_at: str
+
+
+class RolloutDocument(Document):
+    """A task's roll-out (`models rollout --json`, `models rollback --json`)."""
+
+    task: str
+    sequence: int
+    version: int
+    previous_version: int | None = Field(description="The version of the other devices; null if they have none.")
+    percent: int
+    state: Literal["ROLLING", "HALTED"]
+    chosen: int = Field(description="Number of enrolled devices that are selected for the version.")
+    halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
+
+    @classmethod
+    def of(cls, rollout: Rollout) -> Self:
+        """Describe the ledger's row."""
+        order = rollout.ordered
+        return cls(
+            task=order.task,
+            sequence=order.sequence,
+            version=order.version,
+            previous_version=order.previous,
+            percent=rollout.percent,
+            state=rollout.state,
+            chosen=rollout.chosen,
+            halts_at=rollout.halts_at,
+        )

@@ -88,7 +88,7 @@ class SiteOutcome(Contract):
         if not self.is_reachable:
             return (
                 "SiteUnreachable",
-                "it cannot be woken: it has left, its stack is gone, or it does not admit this account",
+                "it cannot be woken: it has left or is suspended, its stack is gone, or it does not admit this account",
             )
         if self.has_asked:
             return "UpdateLate", "it began its work, but was too slow for --device-wait"

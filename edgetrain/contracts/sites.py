@@ -48,6 +48,7 @@ class SiteRow(Contract):
     wake: WakeArn | None
     joined_at: str
     left_at: str | None = None
+    suspended_at: str | None = optional("Since when an operator has suspended it.")
 
 
 class WakeMessage(Contract):

@@ -4,6 +4,7 @@ Only this module uses Powertools. Metrics are written as log lines (CloudWatch's
 permission and makes no request for them. Traces are Lambda's own (docs/adr/0014).
 """
 
+import json
 import logging
 import os
 from collections import Counter
@@ -65,6 +66,13 @@ def named(environment: Mapping[str, str], *names: str) -> list[str]:
     if missing:
         raise RuntimeError(f"the function's environment lacks {', '.join(missing)}")
     return [environment[name] for name in names]
+
+
+def endpoint_names(environment: Mapping[str, str] = os.environ) -> dict[str, str]:
+    """Return the endpoints that `ENDPOINTS` names, `{"task": "endpoint"}`."""
+    (names,) = named(environment, "ENDPOINTS")
+    parsed: dict[str, str] = json.loads(names)
+    return parsed
 
 
 def client(service: str, config: Config) -> Any:

@@ -20,7 +20,7 @@ from edgetrain.api.runs import Runs
 from edgetrain.api.watched_rounds import WatchedRounds
 from edgetrain.contracts import Contract
 from edgetrain.errors import PictureInvalid, RequestRefused, ServiceBusy, TokenRefused, TransientError
-from edgetrain.lambda_entry.lambda_runtime import PROMPT, Handler, Telemetry, client, named
+from edgetrain.lambda_entry.lambda_runtime import PROMPT, Handler, Telemetry, client, endpoint_names, named
 from edgetrain.stores.devices import DynamoDevices
 from edgetrain.stores.endpoints import SageMakerEndpoints
 from edgetrain.stores.executions import StepFunctionsExecutions
@@ -43,8 +43,7 @@ JSON: Final = "application/json"
 
 def endpoints(environment: Mapping[str, str] = os.environ) -> SageMakerEndpoints:
     """Return the endpoints that `ENDPOINTS` names, `{"task": "endpoint"}`; if it is missing, the cold start fails."""
-    (names,) = named(environment, "ENDPOINTS")
-    return SageMakerEndpoints(client("sagemaker-runtime", ENDPOINT), json.loads(names))
+    return SageMakerEndpoints(client("sagemaker-runtime", ENDPOINT), endpoint_names(environment))
 
 
 def pictures(environment: Mapping[str, str] = os.environ) -> S3PictureStore | None:
@@ -93,7 +92,8 @@ def watched_rounds(environment: Mapping[str, str] = os.environ) -> WatchedRounds
     bucket, table = named(environment, "RUNS_BUCKET", "LEDGER_TABLE")
     dynamodb = client("dynamodb", PROMPT)
     records = S3ObjectStore(client("s3", PROMPT), bucket)
-    return WatchedRounds(records, DynamoLedger(dynamodb, table), DynamoTickets(dynamodb, table))
+    sites = SiteStore(LedgerRows(dynamodb, table))
+    return WatchedRounds(records, DynamoLedger(dynamodb, table), DynamoTickets(dynamodb, table), sites)
 
 
 def runs(environment: Mapping[str, str] = os.environ) -> Runs:
@@ -182,6 +182,14 @@ def serve_route(route: Route, measures: Measures | None = None) -> Handler:
     return telemetry.observed(answer)
 
 
+def serve_routes(**routes: Route) -> Handler:
+    """Wrap several routes that need the same grants in one handler. Their names are those of `edgetrain.api.routes`."""
+    from edgetrain.api.routes import ROUTES  # here, so that other functions start without every route's types
+
+    by_key = {ROUTES[name].key: route for name, route in routes.items()}
+    return serve_route(lambda request: by_key[request.route](request))
+
+
 def serve_authoriser(authorise: Callable[[str], Mapping[str, str]]) -> Handler:
     """Wrap a check of the header `Authorization` in a Lambda authoriser of an HTTP API (type REQUEST, payload 2.0, simple answers).
 
@@ -226,6 +234,7 @@ def request_of(event: Mapping[str, Any]) -> Request:
         body=content,
         caller=caller,
         claims=_claims(event),
+        route=event.get("routeKey", ""),
     )
 
 

@@ -1,6 +1,5 @@
 """Create the services that the functions of `CentralTraining` need in addition to the stores."""
 
-import json
 import os
 from collections.abc import Mapping
 
@@ -32,13 +31,6 @@ def accepted_feedback(environment: Mapping[str, str] = os.environ) -> FeedbackSt
     table, bucket = named(environment, "LEDGER_TABLE", "DATA_BUCKET")
     data = S3ObjectStore(client("s3", PATIENT), bucket)
     return FeedbackStore(client("dynamodb", PATIENT), table, data)
-
-
-def endpoints(environment: Mapping[str, str] = os.environ) -> dict[str, str]:
-    """Return the endpoints that `ENDPOINTS` names, `{"task": "endpoint"}`."""
-    (names,) = named(environment, "ENDPOINTS")
-    parsed: dict[str, str] = json.loads(names)
-    return parsed
 
 
 def promotions(environment: Mapping[str, str] = os.environ) -> Promotions:

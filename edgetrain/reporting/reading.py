@@ -99,6 +99,12 @@ def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord,
     return record, [read.facts for read in rounds]
 
 
+def read_round(stores: Stores, record: RunRecord, number: int) -> RoundFacts | None:
+    """Return a closed round, or None."""
+    read = _read_round(stores, RunHistory(stores.runs, stores.ledger, stores.tickets), record, number)
+    return None if read is None else read.facts
+
+
 def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: int) -> _ReadRound | None:
     finished = history.closed(record.run_id, number)
     if finished is None:

@@ -6,8 +6,8 @@ from typing import Any
 
 from edgetrain.contracts import STARTED_BY, FailRunRequest, RunFailure, RunRow
 from edgetrain.errors import RunNotFound
+from edgetrain.keys import run_id_from
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.rounds.start_run import run_id_from
 
 #: Step Functions' limit for a Fail state's cause is 32,768 characters. A message needs fewer.
 CAUSE_CHARACTERS = 2000

@@ -26,12 +26,7 @@ def masks_for(stores: RoundStores, run_input: RunInput, spec: TaskSpec) -> Masks
     """
     if not run_input.secure_aggregation:
         return None
-    check_masks(run_input)
-    if run_input.privacy is not None and run_input.privacy.where == "server" and spec.statistics:
-        raise InvalidRunInput(
-            f"privacy and secure_aggregation: expected one of them for task {run_input.task!r}, whose model has moving means and variances "
-            '(BatchNormalization), or privacy.where "client"'
-        )
+    check_maskable(stores, run_input, spec)
     keeper = mask_keeper(stores).terms()
     for name, clients in (("clients_per_round", run_input.clients_per_round), ("min_clients", run_input.min_clients)):
         if clients is not None and clients < keeper.fewest:
@@ -46,6 +41,19 @@ def masks_for(stores: RoundStores, run_input: RunInput, spec: TaskSpec) -> Masks
         weighting=run_input.strategy.weighting,
         version=keeper.version,
     )
+
+
+def check_maskable(stores: RoundStores, run_input: RunInput, spec: TaskSpec) -> None:
+    """Make those checks of `masks_for` that need no answer of the mask keeper. Raises as it does."""
+    if not run_input.secure_aggregation:
+        return
+    check_masks(run_input)
+    if run_input.privacy is not None and run_input.privacy.where == "server" and spec.statistics:
+        raise InvalidRunInput(
+            f"privacy and secure_aggregation: expected one of them for task {run_input.task!r}, whose model has moving means and variances "
+            '(BatchNormalization), or privacy.where "client"'
+        )
+    mask_keeper(stores)
 
 
 def with_seeds(

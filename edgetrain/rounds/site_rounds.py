@@ -43,6 +43,10 @@ def check_sites(stores: RoundStores, run_input: RunInput, *, has_test: bool) -> 
             raise InvalidRunInput(
                 f"sites: {name} has {'not joined' if row is None else 'left'}: expected sites of `edgetrain sites list`, or invite it"
             )
+        if row.suspended_at is not None:
+            raise InvalidRunInput(
+                f"sites: {name} is suspended: leave it out, or lift that with `edgetrain sites restore {name}`"
+            )
         if run_input.task not in row.tasks:
             raise InvalidRunInput(
                 f"sites: {name} was invited for {', '.join(row.tasks)}: expected one of these tasks, not {run_input.task}"

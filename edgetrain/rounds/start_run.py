@@ -2,7 +2,7 @@
 
 import hashlib
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
@@ -15,6 +15,7 @@ from edgetrain.contracts import (
     ContinuedRun,
     DataIndex,
     FileEntry,
+    Masks,
     ProgramPointer,
     RunInput,
     RunOrigins,
@@ -60,13 +61,14 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     if isinstance(request.input, Mapping) and STARTED_BY in request.input:
         return _continue(stores, request.input)
     given = _parsed(request.input)
-    run_id = given.run_id or run_id_from(request.execution_name)
+    run_id = given.run_id or keys.run_id_from(request.execution_name)
     given = given.model_copy(update={"run_id": run_id})
     try:
         record = read_run_record(stores.runs, run_id)
     except ObjectNotFound:
         parse_input(request.input)
-        record = _create(stores, request, given, run_id, clock())
+        record = new_record(stores, request.execution_arn, given, run_id, clock())
+        record = write_record(stores.runs, keys.run_record(run_id), record)
         stores.measures.add("StartRunStarted")
     given = given.fitted_to(record.clients, record.defaults)
     check_resumable(f"run {run_id!r}", record.input, given)
@@ -110,14 +112,15 @@ def _continue(stores: RoundStores, given: Mapping[str, Any]) -> RunPosition:
     return position(stores, read_run_record(stores.runs, part.run_id), row)
 
 
-def run_id_from(execution_name: str) -> str:
-    """Return the execution's name if it is valid in a key, otherwise a digest of it."""
-    if keys.is_id(execution_name):
-        return execution_name
-    return "run-" + hashlib.sha256(execution_name.encode()).hexdigest()[:32]
-
-
-def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, run_id: str, now: float) -> RunRecord:
+def new_record(
+    stores: RoundStores,
+    execution_arn: str,
+    run_input: RunInput,
+    run_id: str,
+    now: float,
+    masks: Callable[[RoundStores, RunInput, TaskSpec], Masks | None] = masks_for,
+) -> RunRecord:
+    """Check a new run's input against its task, and return its record. Nothing is written. Raises as `start_run` does."""
     index = _index(stores, run_input)
     check_sites(stores, run_input, has_test=index.test_examples > 0)
     program, spec = read_program(stores.models, index)
@@ -160,7 +163,7 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
         body = read_verified(stores.models, weights.key, weights.sha256)
         initial_sha256 = hashlib.sha256(_with_further(body, spec.exchanged(client))).hexdigest()
     may_ask = run_input.strategy.name in ("scaffold", OWN_STRATEGY) and run_input.strategy.weighting == "examples"
-    record = RunRecord(
+    return RunRecord(
         run_id=run_id,
         task=run_input.task,
         input=run_input,
@@ -169,12 +172,12 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
         index_key=keys.dataset_index(run_input.task, index.dataset_id),
         program_id=program.program_id,
         initial_sha256=initial_sha256,
-        execution_arn=request.execution_arn,
+        execution_arn=execution_arn,
         created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,
         clients=len(index.clients),
         examples=sum(member.num_examples for member in index.clients) if may_ask else None,
-        masks=masks_for(stores, run_input, spec),
+        masks=masks(stores, run_input, spec),
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
@@ -183,7 +186,6 @@ def _create(stores: RoundStores, request: StartRunRequest, run_input: RunInput, 
         if run_input.example_privacy is None
         else earlier_uses(index, program, find_base_version(stores.models, run_input)),
     )
-    return write_record(stores.runs, keys.run_record(run_id), record)
 
 
 def _index(stores: RoundStores, run_input: RunInput) -> DataIndex:

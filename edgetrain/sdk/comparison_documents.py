@@ -5,7 +5,7 @@ from typing import Literal
 from pydantic import Field
 
 from edgetrain.contracts import OptimizerName, StrategySettings
-from edgetrain.sdk.documents import Document
+from edgetrain.contracts.base import Document
 
 
 class CurvePoint(Document):

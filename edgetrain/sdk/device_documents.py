@@ -1,20 +1,10 @@
 """JSON documents of the commands for devices and roll-outs."""
 
-from typing import Literal
-
 from pydantic import Field
 
 from edgetrain.contracts import ClientKind, VersionFailure
-from edgetrain.sdk.documents import Document
-
-
-class EnrolmentDocument(Document):
-    """`devices enrol --json`."""
-
-    name: str
-    code: str = Field(description="Code for `edgetrain device enrol --code` on the device; it is not stored.")
-    api: str | None = Field(description="URL of the API; null if it is not deployed.")
-    expires_at: str
+from edgetrain.contracts.base import Document
+from edgetrain.contracts.devices import EnrolmentDocument, RolloutDocument
 
 
 class DeviceDocument(Document):
@@ -24,6 +14,7 @@ class DeviceDocument(Document):
     name: str
     enrolled_at: str
     revoked_at: str | None
+    suspended_at: str | None = Field(default=None, description="Since when an operator has suspended it.")
     tasks: tuple["DeviceTask", ...]
 
 
@@ -79,19 +70,6 @@ class RestoredDocument(Document):
 
     client: str
     tasks: tuple[str, ...] = Field(description="Tasks for which the suspension was lifted.")
-
-
-class RolloutDocument(Document):
-    """`models rollout --json` and `models rollback --json`."""
-
-    task: str
-    sequence: int
-    version: int
-    previous_version: int | None = Field(description="The version of the other devices; null if they have none.")
-    percent: int
-    state: Literal["ROLLING", "HALTED"]
-    chosen: int = Field(description="Number of enrolled devices that are selected for the version.")
-    halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
 
 
 #: Name of the schema's file -> the document.

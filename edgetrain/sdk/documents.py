@@ -2,20 +2,14 @@
 
 from typing import Literal
 
-from pydantic import ConfigDict, Field
+from pydantic import Field
 
 from edgetrain.contracts import (
     ClientSettings,
-    Contract,
     Kind,
     TrainingInput,
 )
-
-
-class Document(Contract):
-    """Base class of all documents. Every field is printed, including null ones, and is required in the schema."""
-
-    model_config = ConfigDict(json_schema_serialization_defaults_required=True)
+from edgetrain.contracts.base import Document
 
 
 class ImportDocument(Document):

@@ -5,7 +5,7 @@ from typing import Self
 from pydantic import Field
 
 from edgetrain.contracts import Feedback, FeedbackStatus
-from edgetrain.sdk.documents import Document
+from edgetrain.contracts.base import Document
 
 
 class ObjectDocument(Document):

@@ -5,7 +5,7 @@ from typing import Any, Self
 from pydantic import Field
 
 from edgetrain.contracts import FileEntry, Manifest, PrivacyCondition, Sha256
-from edgetrain.sdk.documents import Document
+from edgetrain.contracts.base import Document
 
 
 class ModelVersion(Document):

@@ -3,10 +3,12 @@
 from collections.abc import Iterable
 from datetime import UTC, datetime
 
-from edgetrain.contracts import CheckIn
+from edgetrain import keys
 from edgetrain.errors import DeviceNotFound, UsageError
 from edgetrain.sdk.device_documents import ClientDocument, ClientsDocument, RestoredDocument
+from edgetrain.sdk.devices import find_devices
 from edgetrain.stores.devices import DeviceStore
+from edgetrain.stores.suspensions import restore_client
 from edgetrain.stores.tickets import TicketStore
 
 
@@ -36,21 +38,23 @@ def list_clients(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str
 def restore(tickets: TicketStore, devices: DeviceStore, tasks: Iterable[str], named: str) -> RestoredDocument:
     """Lift the suspension of a client, by its id or its device's name, and reset its count of refused updates.
 
+    A suspension by an operator is lifted for all tasks.
+
     Raises:
         DeviceNotFound: these tasks have no client with this id or name.
         UsageError: the client is not suspended.
     """
-    rows = [client for client in list_clients(tickets, devices, tasks).clients if named in {client.client, client.name}]
-    if not rows:
+    tasks = sorted(tasks)
+    enrolled = find_devices(devices, named)
+    asking = keys.is_id(named) and any(tickets.checked_in(task, named) for task in tasks)
+    clients = [row.device for row in enrolled] or ([named] if asking else [])
+    if not clients:
         raise DeviceNotFound(f"no client is named {named!r}: `edgetrain devices clients` lists all clients")
-    suspended = [row for row in rows if row.set_aside_at is not None]
-    if not suspended:
-        raise UsageError(f"{named} is not suspended: expected a suspended client (`edgetrain devices clients`)")
-    for row in suspended:
-        tickets.check_in(row.task, row.client, _taken_back)
-    return RestoredDocument(client=suspended[0].client, tasks=tuple(row.task for row in suspended))
-
-
-def _taken_back(row: CheckIn | None) -> CheckIn:
-    assert row is not None, "rows of the registry are never deleted"  # noqa: S101
-    return row.model_copy(update={"set_aside_at": None, "refused": 0, "reason": None})
+    by_operator = [devices.suspend(row.device, None).device for row in enrolled if row.suspended_at is not None]
+    lifted = {client: restore_client(tickets, tasks, client) for client in clients}
+    if by_operator:
+        return RestoredDocument(client=by_operator[0], tasks=tuple(tasks))
+    for client, in_tasks in lifted.items():
+        if in_tasks:
+            return RestoredDocument(client=client, tasks=in_tasks)
+    raise UsageError(f"{named} is not suspended: expected a suspended client (`edgetrain devices clients`)")

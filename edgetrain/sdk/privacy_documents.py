@@ -4,8 +4,8 @@ from typing import Literal
 
 from pydantic import Field
 
-from edgetrain.sdk.documents import Document
-from edgetrain.sdk.run_documents import PrivacyPlan
+from edgetrain.contracts.base import Document
+from edgetrain.contracts.estimates import PrivacyPlan
 
 
 class PrivateRun(Document):

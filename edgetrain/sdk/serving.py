@@ -6,13 +6,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from edgetrain import limits
 from edgetrain.contracts import Manifest
 from edgetrain.errors import PromotionFailed
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.promotions import Promotions
 
-#: Time limit for SageMaker to replace the containers, which usually takes minutes.
-WAIT_SECONDS: Final = 30 * 60.0
+WAIT_SECONDS: Final = limits.PROMOTION_SECONDS
 
 Progress = Callable[[str], None]
 
@@ -40,14 +40,10 @@ def promote(
     )
     progress(f"deploying {manifest.task} version {manifest.version}: the endpoint's containers are being replaced")
     deadline = time.monotonic() + WAIT_SECONDS
-    while (state := promotions.state_of(begun)).is_changing:
+    while not promotions.finish(begun):
         if time.monotonic() > deadline:
             raise PromotionFailed(
                 f"endpoint {endpoint} is still updating after {WAIT_SECONDS / 60:g} minutes: check its log"
             )
         time.sleep(pause)
-    if state.failure is not None:
-        promotions.undo(begun)
-        raise PromotionFailed(f"endpoint {endpoint} keeps its previous version: {state.failure}")
-    promotions.keep(begun)
     return Promoted(begun.version, begun.previous)

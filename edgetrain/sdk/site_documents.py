@@ -3,7 +3,7 @@
 from pydantic import Field
 
 from edgetrain.contracts import AuditRecord, Contract, Description, Invitation, SiteColumns, SiteComparison, SiteRow
-from edgetrain.sdk.documents import Document
+from edgetrain.contracts.base import Document
 
 
 class SitesDocument(Document):

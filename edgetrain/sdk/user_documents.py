@@ -2,7 +2,7 @@
 
 from pydantic import Field
 
-from edgetrain.sdk.documents import Document
+from edgetrain.contracts.base import Document
 
 
 class PersonDocument(Document):
@@ -14,6 +14,7 @@ class PersonDocument(Document):
     enabled: bool
     reviewer: bool = Field(description="True if the person may review feedback (docs/feedback.md).")
     admin: bool = Field(description="True if the person may start and stop runs in the web app.")
+    operator: bool = Field(description="True if the person may do that, and manage models, devices and sites.")
 
 
 class MachineDocument(Document):
@@ -21,7 +22,7 @@ class MachineDocument(Document):
 
     name: str
     client_id: str
-    scopes: tuple[str, ...] = Field(description="detect, contribute, admin")
+    scopes: tuple[str, ...] = Field(description="detect, contribute, review, runs, release, fleet, admin")
     admitted: bool = Field(
         description="True if the API accepts its tokens. After a deployment, `edgetrain users sync` may be needed to restore access."
     )
@@ -45,6 +46,7 @@ class InvitedDocument(Document):
     web: str = Field(description="URL for signing in.")
     reviewer: bool
     admin: bool
+    operator: bool
 
 
 class SyncedDocument(Document):

@@ -7,7 +7,7 @@ without access, and `sync` restores it.
 
 import re
 import secrets
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
@@ -15,8 +15,8 @@ from botocore.exceptions import ClientError
 
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
-from edgetrain.contracts.scopes import written
-from edgetrain.errors import UsageError, UserExists, UserNotFound
+from edgetrain.contracts.scopes import OPERATORS, written
+from edgetrain.errors import NotDeployed, UsageError, UserExists, UserNotFound
 from edgetrain.sdk.sign_in import MACHINE_FLOW, Machine, SignIn
 from edgetrain.sdk.user_documents import InvitedDocument, MachineDocument, PersonDocument, UsersDocument
 from edgetrain.stores.failures import code_of
@@ -33,6 +33,8 @@ PASSWORD_LENGTH: Final = 20
 #: Cognito's errors for an invalid password, and for a name or an address that is taken.
 BAD_PASSWORD: Final = frozenset({"InvalidPasswordException", "InvalidParameterException"})
 TAKEN: Final = frozenset({"UsernameExistsException", "AliasExistsException"})
+#: Its error for a group that the deployment of an earlier version lacks.
+NO_GROUP: Final = "ResourceNotFoundException"
 
 
 def add_machine(sign_in: SignIn, name: str, scopes: Sequence[str]) -> MachineDocument:
@@ -72,7 +74,9 @@ def add_machine(sign_in: SignIn, name: str, scopes: Sequence[str]) -> MachineDoc
 def invite(
     sign_in: SignIn, name: str, *, email: str | None = None, password: str | None = None, groups: Collection[str] = ()
 ) -> InvitedDocument:
-    """Create a person's account with a permanent password, by default a generated one. No mail is sent. `groups`: REVIEWERS, ADMINS.
+    """Create a person's account with a permanent password, by default a generated one. No mail is sent.
+
+    `groups`: REVIEWERS, ADMINS, OPERATORS.
 
     Raises:
         UsageError: the name, the address or the password is invalid.
@@ -116,18 +120,20 @@ def invite(
         web=sign_in.web_url,
         reviewer=REVIEWERS in groups,
         admin=ADMINS in groups,
+        operator=OPERATORS in groups,
     )
 
 
 def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True) -> None:
-    """Add a person to REVIEWERS or ADMINS, or remove them. It takes effect with their next token, within an hour.
+    """Add a person to REVIEWERS, ADMINS or OPERATORS, or remove them. It takes effect with their next token, within an hour.
 
     Raises:
         UserNotFound: there is no user of this name.
         UsageError: the name belongs to a machine user, which needs a scope instead.
+        NotDeployed: an earlier version is deployed, which lacks the group.
     """
     if sign_in.find_machine(name) is not None:
-        scope = "review" if group == REVIEWERS else "admin"
+        scope = {REVIEWERS: "review", OPERATORS: "runs,release,fleet"}.get(group, "admin")
         raise UsageError(
             f"{name!r} is a machine user: create one with the same permission with `edgetrain users add NAME --scopes {scope}`"
         )
@@ -135,6 +141,10 @@ def change_group(sign_in: SignIn, name: str, group: str, *, wanted: bool = True)
     try:
         change(UserPoolId=sign_in.pool_id, Username=name, GroupName=group)
     except ClientError as error:
+        if code_of(error) == NO_GROUP:
+            raise NotDeployed(
+                f"the user pool has no group {group}: deploy this version with `edgetrain up` or `cdk deploy --all`"
+            ) from error
         if code_of(error) != "UserNotFoundException":
             raise
         raise not_found(name) from error
@@ -144,8 +154,8 @@ def list_users(sign_in: SignIn) -> UsersDocument:
     """List all people and machine users."""
     audience = sign_in.audience()
     pages = sign_in.idp.get_paginator("list_users").paginate(UserPoolId=sign_in.pool_id)
-    reviewers, admins = _members(sign_in, REVIEWERS), _members(sign_in, ADMINS)
-    people = [_person(user, reviewers, admins) for page in pages for user in page["Users"]]
+    members = {group: _members(sign_in, group) for group in (REVIEWERS, ADMINS, OPERATORS)}
+    people = [_person(user, members) for page in pages for user in page["Users"]]
     return UsersDocument(
         people=tuple(sorted(people, key=lambda person: person.name)),
         machines=tuple(
@@ -254,16 +264,22 @@ def _taken(name: str) -> UserExists:
 
 def _members(sign_in: SignIn, group: str) -> set[str]:
     pages = sign_in.idp.get_paginator("list_users_in_group").paginate(UserPoolId=sign_in.pool_id, GroupName=group)
-    return {user["Username"] for page in pages for user in page["Users"]}
+    try:
+        return {user["Username"] for page in pages for user in page["Users"]}
+    except ClientError as error:
+        if code_of(error) != NO_GROUP:
+            raise
+        return set()
 
 
-def _person(user: "UserTypeTypeDef", reviewers: Collection[str], admins: Collection[str]) -> PersonDocument:
+def _person(user: "UserTypeTypeDef", members: Mapping[str, Collection[str]]) -> PersonDocument:
     attributes = {attribute["Name"]: attribute.get("Value", "") for attribute in user.get("Attributes", [])}
     return PersonDocument(
         name=user["Username"],
         email=attributes.get("email"),
         status=user["UserStatus"],
         enabled=user["Enabled"],
-        reviewer=user["Username"] in reviewers,
-        admin=user["Username"] in admins,
+        reviewer=user["Username"] in members[REVIEWERS],
+        admin=user["Username"] in members[ADMINS],
+        operator=user["Username"] in members[OPERATORS],
     )

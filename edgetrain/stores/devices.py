@@ -1,17 +1,23 @@
 """Devices in the ledger: their keys, enrolment codes, roll-outs and reports."""
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from edgetrain import keys
-from edgetrain.contracts import Contract, DeviceRow, EnrolmentRow, ReportRow, Rollout, VersionFailure
+from edgetrain.contracts import CheckIn, Contract, DeviceRow, EnrolmentRow, ReportRow, Rollout, VersionFailure
 from edgetrain.errors import DeviceNotFound
+from edgetrain.stores.device_names import DeviceNames
 from edgetrain.stores.rows import LedgerRows
 
 
 class DeviceStore(Protocol):
     """The device store that the API and the command line use. Each method raises `TransientError` if a retry may succeed."""
+
+    @property
+    def names(self) -> DeviceNames:
+        """Return the index of the devices by name."""
+        ...
 
     def add_code(self, digest: str, row: EnrolmentRow) -> None:
         """Store an enrolment code's row under the code's SHA-256."""
@@ -46,6 +52,14 @@ class DeviceStore(Protocol):
         """
         ...
 
+    def suspend(self, device: str, at: str | None) -> DeviceRow:
+        """Suspend a device, or with None lift its suspension. One that is suspended already keeps the earlier time.
+
+        Raises:
+            DeviceNotFound: there is none.
+        """
+        ...
+
     def spend(self, device: str, token: str, until: float) -> bool:
         """Mark a token as used; return False if it was used before. The mark is kept at least until `until`."""
         ...
@@ -62,8 +76,12 @@ class DeviceStore(Protocol):
         """Store a device's latest report."""
         ...
 
-    def reports(self) -> list[ReportRow]:
-        """Return the latest report of every device, by device."""
+    def reports(self, device: str | None = None) -> list[ReportRow]:
+        """Return the latest report for each task, of one device or of all."""
+        ...
+
+    def check_ins(self, task: str, devices: Iterable[str]) -> list[CheckIn]:
+        """Return the rows of those of these devices that have asked for work on a task."""
         ...
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
@@ -86,6 +104,7 @@ class DynamoDevices:
 
     def __init__(self, rows: LedgerRows) -> None:
         self._rows = rows
+        self.names = DeviceNames(rows)
 
     def add_code(self, digest: str, row: EnrolmentRow) -> None:
         """See `DeviceStore`."""
@@ -110,6 +129,7 @@ class DynamoDevices:
 
     def add_device(self, row: DeviceRow) -> bool:
         """See `DeviceStore`."""
+        self.names.add(row)
         return self._rows.add(keys.LEDGER_DEVICES, row.device, row)
 
     def device(self, device: str) -> DeviceRow | None:
@@ -122,13 +142,19 @@ class DynamoDevices:
 
     def revoke(self, device: str, at: str) -> DeviceRow:
         """See `DeviceStore`."""
+        return self._change(device, lambda row: {"revoked_at": row.revoked_at or at})
 
-        def revoked(row: DeviceRow | None) -> DeviceRow:
+    def suspend(self, device: str, at: str | None) -> DeviceRow:
+        """See `DeviceStore`."""
+        return self._change(device, lambda row: {"suspended_at": at and (row.suspended_at or at)})
+
+    def _change(self, device: str, fields: Callable[[DeviceRow], dict[str, str | None]]) -> DeviceRow:
+        def changed(row: DeviceRow | None) -> DeviceRow:
             if row is None:
                 raise DeviceNotFound(f"there is no device {device}: `edgetrain devices list` lists all devices")
-            return row if row.revoked_at else row.model_copy(update={"revoked_at": at})
+            return row.model_copy(update=fields(row))
 
-        return self._rows.change(keys.LEDGER_DEVICES, device, DeviceRow, revoked)
+        return self._rows.change(keys.LEDGER_DEVICES, device, DeviceRow, changed)
 
     def spend(self, device: str, token: str, until: float) -> bool:
         """See `DeviceStore`."""
@@ -147,9 +173,14 @@ class DynamoDevices:
         """See `DeviceStore`."""
         self._rows.put(keys.LEDGER_REPORTS, keys.ledger_report(row.device, row.report.task), row)
 
-    def reports(self) -> list[ReportRow]:
+    def reports(self, device: str | None = None) -> list[ReportRow]:
         """See `DeviceStore`."""
-        return list(self._rows.all(keys.LEDGER_REPORTS, ReportRow))
+        prefix = "" if device is None else keys.ledger_report(device, "")
+        return list(self._rows.all(keys.LEDGER_REPORTS, ReportRow, prefix))
+
+    def check_ins(self, task: str, devices: Iterable[str]) -> list[CheckIn]:
+        """See `DeviceStore`."""
+        return self._rows.get_many([(keys.ledger_check_ins(task), device) for device in devices], CheckIn)
 
     def fail(self, task: str, device: str, failure: VersionFailure) -> tuple[bool, int]:
         """See `DeviceStore`."""

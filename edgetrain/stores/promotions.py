@@ -4,7 +4,7 @@ The pointer `models/<task>/served.json` decides: containers read it when they st
 has changed it meanwhile. Then the endpoint gets a new configuration with the same settings, so that SageMaker replaces its containers
 without downtime. After an interruption, promote again.
 
-No function here waits for containers: the caller polls `state_of` until the endpoint is stable, and then calls `keep` or `undo`.
+No function here waits for containers: the caller polls `finish`, which calls `keep` or `undo` when the endpoint is stable.
 
 Every function may be called twice, also concurrently, because answers and callers may be lost. Work that is done already is accepted.
 """
@@ -21,7 +21,8 @@ from botocore.exceptions import ClientError
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, ServedPointer
-from edgetrain.errors import ModelNotFound, ObjectNotFound, PromotionFailed
+from edgetrain.detection.versions import check_detector
+from edgetrain.errors import ObjectNotFound, PromotionFailed
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.failures import code_of, is_precondition, translated
 
@@ -38,7 +39,6 @@ COPIED: Final = (
 ENDPOINT_CHARACTERS: Final = 42
 OURS: Final = re.compile(r"-v\d+-[0-9a-f]{8}")
 CHANGING: Final = frozenset({"Creating", "Updating", "SystemUpdating", "RollingBack"})
-NEEDED: Final = (keys.MODEL_FILE, keys.DETECTOR_FILE)
 #: SageMaker's errors for a configuration that exists already, or no longer. (Invalid names cannot occur here.)
 REFUSED: Final = frozenset({"ValidationException", "ResourceNotFound"})
 #: SageMaker's error for a configuration that was just created, because of eventual consistency; and the seconds before each retry.
@@ -112,11 +112,7 @@ class Promotions:
                 served.
             TransientError: a retry may succeed.
         """
-        names = {entry.name for entry in manifest.files}
-        if missing := [name for name in NEEDED if name not in names]:
-            raise ModelNotFound(
-                f"version {manifest.version} of task {manifest.task!r} has no {' and no '.join(missing)}: endpoints can only run detectors"
-            )
+        check_detector(manifest, "endpoints")
         digits = hashlib.sha256(by.encode()).hexdigest()[:8]
         config = f"{_prefix(endpoint)}-v{manifest.version}-{digits}"
         begun = Begun(manifest.task, manifest.version, endpoint, config, before)
@@ -150,6 +146,26 @@ class Promotions:
         if status == "InService" and (config == begun.config or by_another):
             return EndpointState(is_changing=False)
         return EndpointState(is_changing=False, failure=description.get("FailureReason", f"it is {status}"))
+
+    def finish(self, begun: Begun) -> bool:
+        """Keep or undo a promotion whose endpoint is stable. Return False while it is changing.
+
+        Raises:
+            PromotionFailed: the containers did not start; the previous version stays live.
+        """
+        state = self.state_of(begun)
+        if state.is_changing:
+            return False
+        if state.failure is not None:
+            self.undo(begun)
+            raise PromotionFailed(f"endpoint {begun.endpoint} keeps its previous version: {state.failure}")
+        self.keep(begun)
+        return True
+
+    def is_changing(self, endpoint: str) -> bool:
+        """Return whether an endpoint's containers are being replaced."""
+        with translated(f"endpoint {endpoint}"):
+            return self.sagemaker.describe_endpoint(EndpointName=endpoint)["EndpointStatus"] in CHANGING
 
     def keep(self, begun: Begun) -> None:
         """Finish a successful promotion: delete the configurations of earlier promotions, but not those that CloudFormation manages."""

@@ -58,9 +58,23 @@ class LedgerRows:
         by_key = {(item["PK"]["S"], item["SK"]["S"]): item for item in items if BODY in item}
         return [_read(by_key[key], kind) for key in wanted if key in by_key]
 
-    def all(self, partition: str, kind: type[Row]) -> Iterator[Row]:
-        """Return the rows of a partition, by sort key."""
-        return (_read(item, kind) for item in self.items(partition))
+    def all(self, partition: str, kind: type[Row], prefix: str = "") -> Iterator[Row]:
+        """Return the rows of a partition whose sort keys begin with `prefix`, in order."""
+        return (_read(item, kind) for item in self.items(partition, prefix))
+
+    def page(
+        self, partition: str, kind: type[Row], *, limit: int, prefix: str = "", after: str | None = None
+    ) -> tuple[list[Row], str | None]:
+        """Return at most `limit` rows whose sort keys begin with `prefix`, in one request, and the `after` of the next page, if any.
+
+        `after` is a sort key with the same prefix.
+        """
+        start: Any = {} if after is None else {"ExclusiveStartKey": row_key(partition, after)}
+        with translated(f"ledger rows {partition}"):
+            reply: Any = self._client.query(**self._query(partition, prefix), Limit=limit + 1, **start)
+        items = reply["Items"][:limit]
+        has_more = len(reply["Items"]) > limit or "LastEvaluatedKey" in reply
+        return [_read(item, kind) for item in items], items[-1]["SK"]["S"] if has_more and items else None
 
     def put(self, partition: str, sort: str, row: Contract) -> None:
         """Write a row and replace an existing one."""
@@ -135,17 +149,8 @@ class LedgerRows:
 
     def items(self, partition: str, prefix: str = "") -> Iterator[Any]:
         """Yield the items of a partition whose sort keys begin with `prefix`, in order."""
-        condition, values = "PK = :pk", {":pk": {"S": partition}}
-        if prefix:
-            condition, values = f"{condition} AND begins_with(SK, :sk)", {**values, ":sk": {"S": prefix}}
         with translated(f"ledger rows {partition}"):
-            pages = self._client.get_paginator("query").paginate(
-                TableName=self._table,
-                KeyConditionExpression=condition,
-                ExpressionAttributeValues=values,
-                ConsistentRead=True,
-            )
-            for page in pages:
+            for page in self._client.get_paginator("query").paginate(**self._query(partition, prefix)):
                 yield from page["Items"]
 
     def put_item(self, item: Mapping[str, Any], **condition: Any) -> bool:
@@ -157,6 +162,17 @@ class LedgerRows:
         """Change an item in place, which allows concurrent changes; return whether the condition in `request` was met."""
         key = row_key(partition, sort)
         return _held(_name(partition, sort), self._client.update_item, TableName=self._table, Key=key, **request)
+
+    def _query(self, partition: str, prefix: str) -> dict[str, Any]:
+        condition, values = "PK = :pk", {":pk": {"S": partition}}
+        if prefix:
+            condition, values = f"{condition} AND begins_with(SK, :sk)", {**values, ":sk": {"S": prefix}}
+        return {
+            "TableName": self._table,
+            "KeyConditionExpression": condition,
+            "ExpressionAttributeValues": values,
+            "ConsistentRead": True,
+        }
 
     def _get_page(self, wanted: Sequence[Mapping[str, Any]]) -> list[Any]:
         """Send one BatchGetItem, and repeat it for keys that DynamoDB left unprocessed (throttling, or more than 16 MB in total)."""

@@ -22,7 +22,7 @@ def hand_out(store: SiteStore, wake: Wake, jobs: Mapping[str, SiteJob]) -> bool:
         TransientError: the ledger does not answer.
     """
     run_id = next(iter(jobs.values())).terms.run_id
-    rows = {row.name: row for row in store.named(jobs) if row.left_at is None}
+    rows = {row.name: row for row in store.named(jobs) if row.left_at is None and row.suspended_at is None}
     earlier = {job.outcome.site: job for job in store.jobs_in(run_id, jobs)}
 
     def give(site: str) -> bool:

@@ -36,6 +36,10 @@ class SiteStore:
         """Return all sites, by name."""
         return list(self._rows.all(keys.LEDGER_SITES, SiteRow))
 
+    def page(self, *, limit: int, prefix: str = "", after: str | None = None) -> tuple[list[SiteRow], str | None]:
+        """Return the sites whose names begin with `prefix`, by name (`LedgerRows.page`)."""
+        return self._rows.page(keys.LEDGER_SITES, SiteRow, limit=limit, prefix=prefix, after=after)
+
     def change_site(self, name: str, change: Callable[[SiteRow | None], SiteRow]) -> SiteRow:
         """Replace a site's row by the result of `change` (`LedgerRows.change`)."""
         return self._rows.change(keys.LEDGER_SITES, name, SiteRow, change)

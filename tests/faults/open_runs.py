@@ -15,10 +15,10 @@ from edgetrain.device.enrolling import join
 from edgetrain.device.http import UrllibHttp
 from edgetrain.device.starting import open_participant
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
-from edgetrain.sdk import devices
 from edgetrain.sdk.connection import Connection
 from edgetrain.sdk.outputs import read_outputs
 from edgetrain.sdk.publisher import connect_publisher
+from edgetrain.stores.enrolling import enrol
 from tests.faults.injector import Injector
 from tests.faults.runs import CLIENTS, TASK, Runs
 from tests.session_cloud import say
@@ -50,7 +50,7 @@ class OpenRuns(Runs):
         """Run a device with its own examples, which takes part in every open round."""
         publisher, store = connect_publisher(self._connection)
         url, http = self.federation.outputs.needed("api_url"), UrllibHttp()
-        join(folder, url, devices.enrol(store, publisher, "attic", url, datetime.now(UTC)).code, http, Disk())
+        join(folder, url, enrol(store, publisher, "attic", url, datetime.now(UTC)).code, http, Disk())
         digits, data = load_digits(), folder / "examples"
         data.mkdir()
         np.savez(data / "some.npz", x=digits.images[:EXAMPLES, :, :, None] / 16, y=digits.target[:EXAMPLES])

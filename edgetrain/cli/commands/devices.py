@@ -43,7 +43,8 @@ def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: 
         return
     rows: list[tuple[object, ...]] = []
     for device in listed.devices:
-        state = f"revoked {device.revoked_at}" if device.revoked_at else "enrolled"
+        state = f"suspended {device.suspended_at}" if device.suspended_at else "enrolled"
+        state = f"revoked {device.revoked_at}" if device.revoked_at else state
         if not device.tasks:
             rows.append((device.name, device.device, state))
         for report in device.tasks:
@@ -71,6 +72,18 @@ def revoke(
         console.emit(done)
         return
     console.result(f"{device} is revoked.")
+
+
+@group.command()
+def suspend(
+    device: Annotated[str, typer.Argument(metavar="DEVICE", help="The device's name or id.", show_default=False)],
+    *,
+    cloud: Cloud = CloudName.LOCAL,
+    data_dir: DataDir = None,
+) -> None:
+    """Keep a device from training and from sending pictures, within a minute. It still gets models."""
+    deployment(cloud, data_dir).devices.suspend(device)
+    console.result(f"{device} is suspended until `edgetrain devices restore {device}`.")
 
 
 @group.command()
@@ -118,9 +131,10 @@ def restore(
     data_dir: DataDir = None,
     as_json: Json = False,
 ) -> None:
-    """Lift the suspension of a client whose updates were refused too often."""
+    """Lift the suspension of a client: that by `suspend`, or after too many refused updates."""
     done = deployment(cloud, data_dir).devices.restore(client, task)
     if as_json:
         console.emit(done)
         return
-    console.result(f"{client} is no longer suspended: it receives work for {', '.join(done.tasks)} again.")
+    work = f": it receives work for {', '.join(done.tasks)} again" if done.tasks else ""
+    console.result(f"{client} is no longer suspended{work}.")

@@ -9,7 +9,7 @@ from edgetrain.cli.options import Cloud, CloudName, DataDir, Json
 from edgetrain.cli.scores import words_of
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.run_documents import PlanDocument
+    from edgetrain.contracts.estimates import PlanDocument
 
 
 @with_run_options()

@@ -35,7 +35,7 @@ def plan(
 ) -> None:
     """Calculate the noise for an epsilon, or the epsilon for a noise multiplier. Needs no cloud."""
     from edgetrain.federated.input_checks import parse_input
-    from edgetrain.sdk.privacy import plan_privacy
+    from edgetrain.federated.privacy.planning import plan_privacy
     from edgetrain.sdk.run_inputs import compose
 
     wanted = compose("planned", run_options, None if delta is None else {"privacy": {"delta": delta}})

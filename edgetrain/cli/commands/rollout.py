@@ -10,7 +10,7 @@ from edgetrain.cli.numbers import percent as whole_percent
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, TaskArgument
 
 if TYPE_CHECKING:
-    from edgetrain.sdk.device_documents import RolloutDocument
+    from edgetrain.contracts.devices import RolloutDocument
 
 
 def rollout(

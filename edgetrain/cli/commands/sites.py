@@ -61,7 +61,7 @@ def list_(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: 
                 row.wake and row.wake.split(":")[3],
                 ", ".join(row.tasks),
                 row.joined_at,
-                row.left_at,
+                row.left_at or (row.suspended_at and f"suspended {row.suspended_at}"),
             )
             for row in listed.sites
         ]
@@ -117,6 +117,20 @@ def describe(
 def program(*, task: TaskOption, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None) -> None:
     """Build a task if it has changed, and print the hash with which owners approve its program."""
     console.result(deployment(cloud, data_dir).sites.program(task))
+
+
+@group.command()
+def suspend(name: Name, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None) -> None:
+    """Give a site no work for now. New runs that name it are refused."""
+    deployment(cloud, data_dir).sites.suspend(name)
+    console.result(f"Site {name} is suspended until `edgetrain sites restore {name}`.")
+
+
+@group.command()
+def restore(name: Name, *, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None) -> None:
+    """Lift a site's suspension."""
+    deployment(cloud, data_dir).sites.restore(name)
+    console.result(f"Site {name} is not suspended.")
 
 
 @group.command()

@@ -26,7 +26,8 @@ def add(
     name: Name,
     *,
     scopes: Annotated[
-        str, typer.Option(help="Permissions, separated by commas: detect, contribute, review, admin.")
+        str,
+        typer.Option(help="Permissions, separated by commas: detect, contribute, review, runs, release, fleet, admin."),
     ] = "detect",
     cloud: Cloud = CloudName.LOCAL,
     data_dir: DataDir = None,
@@ -58,6 +59,9 @@ def invite(
     ] = False,
     reviewer: Annotated[bool, typer.Option("--reviewer", help="Also allow reviewing feedback.")] = False,
     admin: Annotated[bool, typer.Option("--admin", help="Also allow starting and stopping runs.")] = False,
+    operator: Annotated[
+        bool, typer.Option("--operator", help="Also allow managing runs, models, devices and sites.")
+    ] = False,
     cloud: Cloud = CloudName.LOCAL,
     data_dir: DataDir = None,
     as_json: Json = False,
@@ -65,11 +69,12 @@ def invite(
     """Create a web app account for a person. The generated password is printed only once."""
     from edgetrain.contracts.feedback import REVIEWERS
     from edgetrain.contracts.run_input import ADMINS
+    from edgetrain.contracts.scopes import OPERATORS
     from edgetrain.sdk.users import invite as invite_person
 
     sign_in = _sign_in(cloud, data_dir)
     password = _read_password() if password_stdin else None
-    groups = [group for group, wanted in ((REVIEWERS, reviewer), (ADMINS, admin)) if wanted]
+    groups = [group for group, wanted in ((REVIEWERS, reviewer), (ADMINS, admin), (OPERATORS, operator)) if wanted]
     invited = invite_person(sign_in, name, email=email, password=password, groups=groups)
     if as_json:
         console.emit(invited)
@@ -110,6 +115,22 @@ def admin(
 
     change_group(_sign_in(cloud, data_dir), name, ADMINS, wanted=not stop)
     console.result(f"{name} {'is no longer' if stop else 'is'} an administrator, from the next sign-in on.")
+
+
+@group.command()
+def operator(
+    name: Name,
+    *,
+    stop: Annotated[bool, typer.Option("--stop", help="Remove the operator role.")] = False,
+    cloud: Cloud = CloudName.LOCAL,
+    data_dir: DataDir = None,
+) -> None:
+    """Give a person the operator role, to manage runs, models, devices and sites in the web app. It takes effect at the next sign-in."""
+    from edgetrain.contracts.scopes import OPERATORS
+    from edgetrain.sdk.users import change_group
+
+    change_group(_sign_in(cloud, data_dir), name, OPERATORS, wanted=not stop)
+    console.result(f"{name} {'is no longer' if stop else 'is'} an operator, from the next sign-in on.")
 
 
 @group.command("list")
@@ -165,10 +186,8 @@ def sync(*, cloud: Cloud = CloudName.LOCAL, data_dir: DataDir = None, as_json: J
 
 def _kind(person: "PersonDocument") -> str:
     """Return a person's roles, or `person` if there are none."""
-    return (
-        ", ".join(kind for kind, is_one in (("reviewer", person.reviewer), ("admin", person.admin)) if is_one)
-        or "person"
-    )
+    roles = {"reviewer": person.reviewer, "admin": person.admin, "operator": person.operator}
+    return ", ".join(role for role, has_it in roles.items() if has_it) or "person"
 
 
 def _sign_in(cloud: CloudName, data_dir: Path | None) -> "SignIn":

@@ -18,11 +18,12 @@ from edgetrain.text.printable import shortened
 if TYPE_CHECKING:
     import numpy.typing as npt
 
+    from edgetrain.contracts.estimates import PlanDocument
     from edgetrain.sdk.connection import Connection
     from edgetrain.sdk.documents import ErasedDocument, ImportDocument
     from edgetrain.sdk.model_documents import DetectedDocument
     from edgetrain.sdk.public.types import DataLike, TaskLike, TestLike
-    from edgetrain.sdk.run_documents import PlanDocument, RunSummary
+    from edgetrain.sdk.run_documents import RunSummary
 
 
 class Deployment:

@@ -5,10 +5,10 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from edgetrain.contracts.devices import EnrolmentDocument
     from edgetrain.sdk.device_documents import (
         ClientsDocument,
         DevicesDocument,
-        EnrolmentDocument,
         RestoredDocument,
         RevokedDocument,
     )
@@ -25,13 +25,13 @@ class Devices:
 
     def enrol(self, name: str) -> "EnrolmentDocument":
         """Return the `code` with which one device can enrol under this name within an hour, and the `api`."""
-        from edgetrain.sdk import devices
         from edgetrain.sdk.outputs import read_outputs
         from edgetrain.sdk.publisher import connect_publisher
+        from edgetrain.stores.enrolling import enrol
 
         publisher, fleet = connect_publisher(self._session.connection)
         api = read_outputs(self._session.connection).get("ApiUrl")
-        return devices.enrol(fleet, publisher, name, api, datetime.now(UTC))
+        return enrol(fleet, publisher, name, api, datetime.now(UTC))
 
     def list(self) -> "DevicesDocument":
         """Return the `devices` with their model versions and their last reports."""
@@ -45,6 +45,12 @@ class Devices:
 
         return devices.revoke(self._fleet(), device, datetime.now(UTC))
 
+    def suspend(self, device: str) -> None:
+        """Keep a device, by its name or id, from training and from sending pictures until `restore`. It still gets models."""
+        from edgetrain.sdk import devices
+
+        devices.suspend(self._fleet(), device, datetime.now(UTC))
+
     def clients(self, task: str | None = None) -> "ClientsDocument":
         """Return the devices and browsers that have asked for work, with the counts of their updates."""
         from edgetrain.sdk import participants
@@ -52,7 +58,7 @@ class Devices:
         return participants.list_clients(*self._registry(task))
 
     def restore(self, client: str, task: str | None = None) -> "RestoredDocument":
-        """Lift the suspension of a client whose updates were refused too often."""
+        """Lift the suspension of a client: that by `suspend`, or after too many refused updates."""
         from edgetrain.sdk import participants
 
         return participants.restore(*self._registry(task), client)

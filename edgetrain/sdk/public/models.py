@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
 from edgetrain.contracts.trainers import without_keras
-from edgetrain.errors import DataInvalid, NotDeployed, UsageError
+from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
-    from edgetrain.sdk.device_documents import RolloutDocument
+    from edgetrain.contracts.devices import RolloutDocument
     from edgetrain.sdk.model_documents import DownloadDocument, ModelVersion, PromoteDocument, VerifyDocument
     from edgetrain.sdk.public.predictions import Predictions
     from edgetrain.sdk.public.types import RowsLike
-    from edgetrain.sdk.rollouts import Rollouts
     from edgetrain.sdk.session import Session
+    from edgetrain.stores.rollouts import Rollouts
 
 
 class Models:
@@ -126,9 +126,6 @@ class Models:
         """Let `percent` of the devices run a version. The roll-out halts if it fails on too many of them."""
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
-        # Sign only verified files.
-        if wrong := [file.key for file in self.verify(task, version).files if not file.intact]:
-            raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
         return self._rollouts().roll_out(self._find(task, version), percent)
 
     def rollback(self, task: str | Path) -> "RolloutDocument":
@@ -145,7 +142,7 @@ class Models:
 
     def _rollouts(self) -> "Rollouts":
         from edgetrain.sdk.publisher import connect_publisher
-        from edgetrain.sdk.rollouts import Rollouts
+        from edgetrain.stores.rollouts import Rollouts
 
         publisher, devices = connect_publisher(self._session.connection)
         return Rollouts(devices, self._session.federation.models, publisher, partial(datetime.now, UTC))

@@ -11,9 +11,11 @@ from edgetrain import limits
 from edgetrain.errors import SiteInvalid, TaskNotFound, UsageError
 
 if TYPE_CHECKING:
-    from edgetrain.contracts import Description, Invitation
+    from edgetrain.contracts import Description, Invitation, SiteRow
     from edgetrain.sdk.session import Session
     from edgetrain.sdk.site_documents import SitesDocument
+    from edgetrain.stores.devices import DeviceStore
+    from edgetrain.stores.sites import SiteStore
     from edgetrain.tasks.base import Task
 
 
@@ -81,21 +83,40 @@ class Sites:
         Raises:
             SiteInvalid: No site has this name.
         """
+        from edgetrain.stores.site_work import remove
+
+        store, devices, row = self._find(name)
+        remove(store, devices, name, row.device, datetime.now(UTC).isoformat(timespec="seconds"))
+
+    def suspend(self, name: str) -> None:
+        """Give a site no work until `restore`. New runs that name it are refused, and runs in progress go without it if they may.
+
+        Raises:
+            SiteInvalid: No site has this name.
+        """
+        from edgetrain.stores.suspensions import suspend_site
+
+        suspend_site(*self._find(name), datetime.now(UTC).isoformat(timespec="seconds"))
+
+    def restore(self, name: str) -> None:
+        """Lift a site's suspension.
+
+        Raises:
+            SiteInvalid: No site has this name.
+        """
+        from edgetrain.stores.suspensions import suspend_site
+
+        suspend_site(*self._find(name), None)
+
+    def _find(self, name: str) -> "tuple[SiteStore, DeviceStore, SiteRow]":
         from edgetrain.sdk.publisher import connect_publisher
         from edgetrain.sdk.sites.inviting import site_store
-        from edgetrain.stores.site_work import remove
 
         store = site_store(self._session)
         row = next((row for row in store.sites() if row.name == name), None)
         if row is None:
             raise SiteInvalid(f"no site is named {name!r}: `edgetrain sites list` lists all sites")
-        remove(
-            store,
-            connect_publisher(self._session.connection)[1],
-            name,
-            row.device,
-            datetime.now(UTC).isoformat(timespec="seconds"),
-        )
+        return store, connect_publisher(self._session.connection)[1], row
 
     def describe(
         self, task: str | Path, sites: str | Sequence[str] | None = None, *, wait: float = limits.SITE_WAIT_SECONDS

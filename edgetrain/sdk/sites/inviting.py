@@ -1,20 +1,19 @@
 """Invite sites, and give a task its program although the operator has no data."""
 
-import re
 from collections.abc import Sequence
-from datetime import datetime, timedelta
+from datetime import datetime
 from pathlib import Path
 
-from edgetrain import keys, limits
-from edgetrain.contracts import DataIndex, Invitation, InvitedSite, InvitedTask, program_hash
+from edgetrain import keys
+from edgetrain.contracts import Invitation, InvitedTask
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.connection import Connection
-from edgetrain.sdk.devices import add_code
 from edgetrain.sdk.outputs import read_outputs
 from edgetrain.sdk.programs import current_program
 from edgetrain.sdk.publisher import connect_publisher
 from edgetrain.sdk.session import Session, typed_task
-from edgetrain.stores.current_task import file_of, find_index, read_program
+from edgetrain.stores.current_task import find_index
+from edgetrain.stores.enrolling import Invitations, check_invitation, task_for_sites
 from edgetrain.stores.mask_keeper import DeployedKeeper
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.sites import SiteStore
@@ -44,39 +43,27 @@ def invite(
         UsageError: an argument is invalid, or a site with this name has joined.
         NotDeployed: the deployment has no API.
     """
-    if not isinstance(name, str) or not keys.is_id(name):
-        raise UsageError(f"the name is {name!r}: expected 1 to 64 of A-Z a-z 0-9 - _, not starting with - or _")
-    number = None if account is None else re.sub(r"[\s-]", "", str(account))  # AWS's console shows 1111-2222-3333
-    if number is not None and not re.fullmatch("[0-9]{12}", number):
-        raise UsageError(f"the account is {account!r}: expected the 12 digits of the site's AWS account")
-    if not 1 <= len(tasks) <= limits.MAX_SITE_TASKS:
-        raise UsageError(f"there are {len(tasks)} tasks: expected 1 to {limits.MAX_SITE_TASKS}")
+    sites = site_store(session)
+    number = check_invitation(sites, name, account, len(tasks))
     api = session.federation.outputs.api_url
     if api is None:
         raise NotDeployed("sites get their work from the API, which is not deployed: deploy the stack EdgetrainEdge")
-    if (row := site_store(session).site(name)) is not None and row.left_at is None:
-        raise UsageError(
-            f"site {name} has joined already: choose another name, or remove it with `edgetrain sites remove {name}`"
-        )
     invited = dict(invited_task(session, task) for task in tasks)
     for task in (task for task, found in invited.items() if found.program is None):
         session.reporter.note(
             f"Task {task} has no program yet. The site can describe its tables; its owner approves the program later."
         )
-    keeper = keeper_of(session.connection)
-    key = None if keeper is None else keeper.terms().key
-    publisher, devices = connect_publisher(session.connection)
-    expires_at = now.replace(microsecond=0) + timedelta(days=limits.INVITATION_DAYS)
-    return Invitation(
-        name=name,
-        account=number,
-        operator=session.connection.account,
-        api=api.rstrip("/"),
-        code=add_code(devices, publisher, name, expires_at, InvitedSite(account=number, tasks=tuple(invited))),
-        expires_at=expires_at,
-        tasks=invited,
-        mask_keeper=key,
+    connection = session.connection
+    publisher, devices = connect_publisher(connection)
+    invitations = Invitations(
+        devices=devices,
+        sites=sites,
+        publisher=publisher,
+        keeper=keeper_of(connection),
+        operator=connection.account,
+        api=api,
     )
+    return invitations.invite(name, number, invited, now)
 
 
 def name_to_be(typed: str) -> str:
@@ -95,11 +82,7 @@ def invited_task(session: Session, task: "str | Path | Task") -> tuple[str, Invi
         if not keys.is_id(name):
             raise UsageError(f"the task is {name!r}: expected a task's file, or a name of 1 to 64 of A-Z a-z 0-9 - _")
         build_for_sites(session, typed_task(task))
-    if current_program(federation.models, name) is None:
-        return name, InvitedTask()
-    program, spec = read_program(federation.models, find_index(federation.data, name) or DataIndex.without_data(name))
-    sha256 = program_hash(file_of(program, spec.program_file).sha256, file_of(program, keys.SPEC_FILE).sha256)
-    return name, InvitedTask(program=sha256, spec=spec)
+    return name, task_for_sites(federation.data, federation.models, name)
 
 
 def build_for_sites(session: Session, typed: str, task: Task | None = None) -> None:

@@ -10,10 +10,10 @@ from statistics import median
 import pytest
 
 from edgetrain.deployment.naming import PREFIX_VARIABLE, prefix_of
+from edgetrain.reporting.planning import durations
 from edgetrain.reporting.reading import read_facts
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.federation import connect
-from edgetrain.sdk.planning import durations
 from edgetrain.support.architectures import this_architecture
 from tests.account.page import MEASURED
 from tests.account.stacks import arm_prefix

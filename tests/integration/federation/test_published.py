@@ -14,12 +14,12 @@ from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.scenes import GeneratedScenes
 from edgetrain.detection.centres import read_answer
 from edgetrain.detection.pictures import resize
+from edgetrain.detection.versions import NEEDED
 from edgetrain.federated import weights
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.sdk.importing import import_task
 from edgetrain.sdk.models import download_model, find_model
-from edgetrain.stores.promotions import NEEDED
 from edgetrain.tasks.registry import get_task
 from tests.integration.federation.conftest import Player
 

@@ -28,7 +28,7 @@ from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
 from edgetrain.sdk.models import find_model
 from edgetrain.sdk.publisher import connect_publisher
 from edgetrain.sdk.reporter import SILENT
-from edgetrain.sdk.rollouts import Rollouts
+from edgetrain.stores.rollouts import Rollouts
 from edgetrain.support.p256 import new_key
 from localcloud.iam.composed import read_observations
 from localcloud.tests.waiting import LONG_PAUSE, eventually

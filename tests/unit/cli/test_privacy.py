@@ -4,10 +4,10 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import RunShare, TrainingInput, TrainingRecord
+from edgetrain.contracts.estimates import PrivacyPlan
 from edgetrain.errors import InvalidRunInput
 from edgetrain.sdk.comparing import Settings, compare
 from edgetrain.sdk.privacy_documents import PrivacyDocument
-from edgetrain.sdk.run_documents import PrivacyPlan
 from edgetrain.stores.base import write_record
 from tests.unit.fakes.federation import ARN, CREATED, PlayedRun, play
 

@@ -26,10 +26,10 @@ from edgetrain.detection.detections import Detection
 from edgetrain.device.http import Answer
 from edgetrain.errors import ApiUnavailable, SelfTestFailed
 from edgetrain.lambda_entry.route_entry import Route, serve_authoriser, serve_route
-from edgetrain.sdk import devices as fleet
-from edgetrain.sdk.publisher import Publisher
-from edgetrain.sdk.rollouts import Rollouts
 from edgetrain.stores.devices import DynamoDevices
+from edgetrain.stores.enrolling import enrol
+from edgetrain.stores.publisher import Publisher
+from edgetrain.stores.rollouts import Rollouts
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.sites import SiteStore
 from edgetrain.support.p256 import new_key
@@ -150,7 +150,7 @@ class Deployment:
         return datetime.fromtimestamp(self.now, UTC)
 
     def code(self, name: str = "porch") -> str:
-        return fleet.enrol(self.devices, self.publisher, name, API, self.clock()).code
+        return enrol(self.devices, self.publisher, name, API, self.clock()).code
 
     def publish(self, version: int, model: str = "good", task: str = "objects") -> Manifest:
         """Publish a version with a model for `load`."""

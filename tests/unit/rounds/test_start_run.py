@@ -16,9 +16,10 @@ from edgetrain.contracts import (
     StartRunRequest,
 )
 from edgetrain.errors import DataNotFound, InvalidRunInput, RunInputDiffers, RunTakenOver, TaskChanged, TaskNotBuilt
+from edgetrain.keys import run_id_from
 from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
-from edgetrain.rounds.start_run import run_id_from, start_run
+from edgetrain.rounds.start_run import start_run
 from edgetrain.stores.base import read_record
 from tests.unit.fakes.programs import SPEC
 from tests.unit.rounds.conftest import ARN, RUN, Federation, put_data, put_program

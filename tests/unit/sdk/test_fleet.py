@@ -7,6 +7,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.errors import DataInvalid, DeviceNotFound, ModelNotFound, UsageError
 from edgetrain.sdk import devices as fleet
+from edgetrain.stores.enrolling import enrol
 from edgetrain.support.p256 import is_signed
 from tests.unit.fakes.devices import API, Deployment
 
@@ -17,7 +18,7 @@ def cloud() -> Deployment:
 
 
 def test_a_code_is_kept_nowhere(cloud: Deployment):
-    made = fleet.enrol(cloud.devices, cloud.publisher, "porch", API, cloud.clock())
+    made = enrol(cloud.devices, cloud.publisher, "porch", API, cloud.clock())
     assert (made.name, made.api) == ("porch", API)
     assert made.code.partition("-")[0] not in str(cloud.table.rows)
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from edgetrain.contracts.estimates import PrivacyPlan
 from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.federated.input_checks import parse_input
-from edgetrain.sdk.privacy import plan_privacy
-from edgetrain.sdk.run_documents import PrivacyPlan
+from edgetrain.federated.privacy.planning import plan_privacy
 
 
 def planned(clients: int = 100, *, rounds: int = 10, clients_per_round: int = 20, **privacy: object) -> PrivacyPlan:

@@ -40,15 +40,15 @@ from edgetrain.lambda_entry.route_entry import serve_authoriser, serve_route
 from edgetrain.rounds.evaluate_model import evaluate_model
 from edgetrain.rounds.invite_devices import invite_devices
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.sdk.devices import add_code
-from edgetrain.sdk.publisher import Publisher
 from edgetrain.site.audit import AuditLog
 from edgetrain.site.courier import Courier
 from edgetrain.site.places import in_folders
 from edgetrain.site.policy_file import policy_of
 from edgetrain.site.worker import Worker
 from edgetrain.stores.devices import DynamoDevices
+from edgetrain.stores.enrolling import add_code
 from edgetrain.stores.ledger import DynamoLedger
+from edgetrain.stores.publisher import Publisher
 from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.sites import SiteStore
 from edgetrain.stores.tickets import DynamoTickets

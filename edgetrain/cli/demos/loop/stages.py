@@ -18,7 +18,6 @@ from edgetrain.datasets.pictures import PictureSource
 from edgetrain.datasets.scenes import LABELS, GeneratedScenes
 from edgetrain.sdk.clouds import poll_interval
 from edgetrain.sdk.connection import Connection
-from edgetrain.sdk.devices import enrol
 from edgetrain.sdk.documents import LoopDocument, TrainingDocument
 from edgetrain.sdk.federation import connect
 from edgetrain.sdk.feedback import connect_feedback
@@ -26,8 +25,9 @@ from edgetrain.sdk.importing import import_task
 from edgetrain.sdk.models import find_model
 from edgetrain.sdk.outputs import read_outputs
 from edgetrain.sdk.publisher import connect_publisher
-from edgetrain.sdk.rollouts import Rollouts
 from edgetrain.sdk.trainings import connect_trainings, ended, follow, start_training
+from edgetrain.stores.enrolling import enrol
+from edgetrain.stores.rollouts import Rollouts
 from edgetrain.tasks.registry import get_task
 
 #: The stacks of the demo; their dependencies are deployed with them.

@@ -5,15 +5,24 @@ from typing import Final
 from edgetrain import keys, limits
 from edgetrain.cdk.access import Access, Objects, Rows
 from edgetrain.cdk.rounds import CHECK_INS, GLOBALS, OPEN_ROUNDS, PROGRAMS, SITE_WORK, STRATEGIES, TICKETS, UPDATES
-from stacks.devices import SPENDS
-from stacks.routes import RouteSpec
+from stacks.routes import (
+    DATA,
+    LEDGER,
+    MODELS,
+    RUNS,
+    RouteSpec,
+)
+from stacks.routes.devices import SPENDS
 
 CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
     "ListTasks": RouteSpec(
+        variables=(MODELS,),
         access=Access(models=Objects(reads=(PROGRAMS,))),
     ),
     # Its role must be allowed to read the objects of the URLs that it signs.
     "GetNextTask": RouteSpec(
+        serves=("GetNextTask", "GetNextTaskByDevice"),
+        variables=(MODELS, RUNS, LEDGER),
         access=Access(
             models=Objects(reads=(PROGRAMS, STRATEGIES)),
             runs=Objects(reads=(GLOBALS,), tells_missing=False),
@@ -28,12 +37,16 @@ CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
         answers_rounds=True,
     ),
     "AddHeartbeat": RouteSpec(
+        serves=("AddHeartbeat", "AddHeartbeatByDevice"),
+        variables=(MODELS, RUNS, LEDGER),
         access=Access(ledger=(Rows(actions=("GetItem",), partitions=(OPEN_ROUNDS, TICKETS)),)),
         rate=limits.CONTRIBUTION_RATE,
         burst=limits.CONTRIBUTION_BURST,
         answers_rounds=True,
     ),
     "AddUpdate": RouteSpec(
+        serves=("AddUpdate", "AddUpdateByDevice"),
+        variables=(MODELS, RUNS, LEDGER),
         access=Access(
             models=Objects(reads=(PROGRAMS,)),
             runs=Objects(reads=(UPDATES,), reads_versions=(UPDATES,), writes=(UPDATES,)),
@@ -48,6 +61,7 @@ CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
         answers_rounds=True,
     ),
     "GetSiteWork": RouteSpec(
+        variables=(MODELS, RUNS, LEDGER),
         access=Access(
             models=Objects(reads=(PROGRAMS, STRATEGIES), tells_missing=False),
             runs=Objects(reads=(GLOBALS,), tells_missing=False),
@@ -58,6 +72,7 @@ CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
         answers_rounds=True,
     ),
     "AddSiteAnswer": RouteSpec(
+        variables=(MODELS, RUNS, LEDGER),
         access=Access(
             models=Objects(reads=(PROGRAMS,)),
             runs=Objects(reads=(UPDATES,), reads_versions=(UPDATES,), writes=(UPDATES,)),
@@ -72,8 +87,9 @@ CONTRIBUTION_ROUTES: Final[dict[str, RouteSpec]] = {
         answers_rounds=True,
     ),
     "RemoveSite": RouteSpec(
+        variables=(DATA, LEDGER),
         access=Access(
             ledger=(Rows(actions=("GetItem", "PutItem"), partitions=(keys.LEDGER_SITES, keys.LEDGER_DEVICES)), SPENDS)
-        )
+        ),
     ),
 }

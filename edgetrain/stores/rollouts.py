@@ -1,4 +1,4 @@
-"""Rolls model versions out to some or all devices, and back.
+"""Roll model versions out to some or all devices, and back.
 
 The publisher signs an order (`RolloutOrder`) for each roll-out and each rollback. The percentage of devices is stored in the ledger without
 a signature, so changing it or halting a roll-out needs none.
@@ -10,17 +10,15 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from edgetrain import keys
-from edgetrain.contracts import Manifest, Rollout, RolloutOrder, Signed
-from edgetrain.errors import DataInvalid, ModelNotFound, UsageError
+from edgetrain.contracts import FileEntry, Manifest, Rollout, RolloutOrder, Signed
+from edgetrain.contracts.devices import RolloutDocument
+from edgetrain.detection.versions import check_detector
+from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
 from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
-from edgetrain.sdk.device_documents import RolloutDocument
-from edgetrain.sdk.publisher import Publisher
-from edgetrain.stores.base import ObjectStore
+from edgetrain.stores.base import ObjectStore, read_verified
 from edgetrain.stores.devices import DeviceStore
+from edgetrain.stores.publisher import Publisher
 from edgetrain.support.p256 import is_signed
-
-#: Files of a version that devices need.
-NEEDED = (keys.MODEL_FILE, keys.DETECTOR_FILE)
 
 
 @dataclass(frozen=True)
@@ -39,13 +37,11 @@ class Rollouts:
 
         Raises:
             ModelNotFound: the version is not a detector.
-            DataInvalid: the manifest was changed after it was signed.
+            DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
         """
-        names = {entry.name for entry in manifest.files}
-        if missing := [name for name in NEEDED if name not in names]:
-            raise ModelNotFound(
-                f"version {manifest.version} of task {manifest.task!r} has no {' and no '.join(missing)}: devices can only run detectors"
-            )
+        check_detector(manifest, "devices")
+        if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
+            raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
         self._sign_manifest(manifest)
 
         def changed(current: Rollout | None) -> Rollout:
@@ -53,22 +49,28 @@ class Rollouts:
                 return self._to(current.order, current.ordered, percent)
             return self._ordered(current, manifest.task, manifest.version, _settled(current, manifest.version), percent)
 
-        return _document(self.devices.change_rollout(manifest.task, changed))
+        return RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
 
-    def roll_back(self, task: str) -> RolloutDocument:
-        """Return all devices to the version before the task's last roll-out.
+    def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
+        """Return all devices to the version before the task's last roll-out, which has to have this `sequence` if one is given.
 
         Raises:
             UsageError: there is no previous version.
+            RolloutChanged: the last roll-out is another one.
         """
 
         def changed(current: Rollout | None) -> Rollout:
+            if current is not None and sequence not in (None, current.ordered.sequence):
+                raise RolloutChanged(
+                    f"the roll-out of task {task!r} is number {current.ordered.sequence} by now, of version "
+                    f"{current.ordered.version}: check it, and try again"
+                )
             previous = None if current is None else current.ordered.previous
             if previous is None:
                 raise UsageError(f"task {task!r} has no previous roll-out to return to")
             return self._ordered(current, task, previous, None, 100)
 
-        return _document(self.devices.change_rollout(task, changed))
+        return RolloutDocument.of(self.devices.change_rollout(task, changed))
 
     def _ordered(self, current: Rollout | None, task: str, version: int, previous: int | None, percent: int) -> Rollout:
         """Return a roll-out with a new signed order."""
@@ -94,6 +96,13 @@ class Rollouts:
             changed_at=self.now().isoformat(timespec="seconds"),
         )
 
+    def _is_intact(self, entry: FileEntry) -> bool:
+        try:
+            read_verified(self.models, entry.key, entry.sha256)
+        except (DataInvalid, ObjectNotFound):
+            return False
+        return True
+
     def _sign_manifest(self, manifest: Manifest) -> None:
         """Store a signature of the manifest, unless it exists."""
         body = self.models.get(keys.model_file(manifest.task, manifest.version, keys.MANIFEST_FILE))
@@ -114,17 +123,3 @@ def _settled(current: Rollout | None, version: int) -> int | None:
     whole = current.state == "ROLLING" and current.percent == 100
     settled = order.version if whole else order.previous
     return None if settled == version else settled
-
-
-def _document(rollout: Rollout) -> RolloutDocument:
-    order = rollout.ordered
-    return RolloutDocument(
-        task=order.task,
-        sequence=order.sequence,
-        version=order.version,
-        previous_version=order.previous,
-        percent=rollout.percent,
-        state=rollout.state,
-        chosen=rollout.chosen,
-        halts_at=rollout.halts_at,
-    )

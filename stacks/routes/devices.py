@@ -14,32 +14,44 @@ from edgetrain.cdk.access import Access, Objects, Rows
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.targets import Target
-from stacks.routes import DETECT_MB, SMALL_MB, RouteSpec
+from stacks.routes import (
+    DATA,
+    DETECT_MB,
+    DETECTORS,
+    FEEDBACK,
+    LEDGER,
+    MANIFESTS,
+    MODELS,
+    SMALL_MB,
+    TASKS,
+    VERSIONS,
+    RouteSpec,
+)
 
 #: The authoriser is not a route.
 AUTHORISER: Final = "AuthoriseDevice"
 #: Functions that accept changes record the token: `edgetrain.api.callers`.
 SPENDS: Final = Rows(actions=("PutItem",), partitions=(keys.ledger_spent("*"),))
-#: Its role must be allowed to read the objects of the URLs that a function signs.
-VERSIONS: Final = "models/*"
-FEEDBACK: Final = f"{keys.FEEDBACK_PREFIX}*"
-LABELS: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE))
+LABELS: Final = (MANIFESTS, DETECTORS, TASKS)
 
 DEVICE_ROUTES: Final[dict[str, RouteSpec]] = {
     "EnrolDevice": RouteSpec(
+        variables=(DATA, LEDGER),
         access=Access(
             ledger=(
                 Rows(
                     actions=("GetItem", "PutItem"),
                     partitions=(keys.LEDGER_ENROLMENTS, keys.LEDGER_DEVICES, keys.LEDGER_SITES),
                 ),
+                Rows(actions=("PutItem",), partitions=(keys.LEDGER_DEVICE_NAMES,)),
             )
         ),
         rate=limits.ENROLMENT_RATE,
         burst=limits.ENROLMENT_BURST,
-        checks_signatures=True,
+        extras=("signatures",),
     ),
     "GetDeviceModel": RouteSpec(
+        variables=(MODELS, DATA, LEDGER),
         access=Access(
             models=Objects(reads=(VERSIONS,)), ledger=(Rows(actions=("GetItem",), partitions=(keys.LEDGER_ROLLOUTS,)),)
         ),
@@ -47,6 +59,7 @@ DEVICE_ROUTES: Final[dict[str, RouteSpec]] = {
         burst=limits.DEVICE_BURST,
     ),
     "AddDeviceReport": RouteSpec(
+        variables=(DATA, LEDGER),
         access=Access(
             ledger=(
                 Rows(actions=("GetItem", "PutItem"), partitions=(keys.LEDGER_ROLLOUTS,)),
@@ -59,6 +72,7 @@ DEVICE_ROUTES: Final[dict[str, RouteSpec]] = {
         burst=limits.DEVICE_BURST,
     ),
     "AddDeviceFeedback": RouteSpec(
+        variables=(MODELS, DATA, LEDGER),
         access=Access(
             data=Objects(reads=(FEEDBACK,), writes=(FEEDBACK,)),
             models=Objects(reads=LABELS),
@@ -67,7 +81,7 @@ DEVICE_ROUTES: Final[dict[str, RouteSpec]] = {
         rate=limits.DEVICE_RATE,
         burst=limits.DEVICE_BURST,
         memory_mb=DETECT_MB,
-        reads_pictures=True,
+        extras=("pictures",),
     ),
 }
 

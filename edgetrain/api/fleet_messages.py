@@ -1,0 +1,112 @@
+"""The API's requests and responses about devices and sites, for operators. Times are UTC, ISO 8601."""
+
+from typing import Literal
+
+from pydantic import Field
+
+from edgetrain import limits
+from edgetrain.contracts import Contract, Identifier, VersionFailure
+
+
+class DeviceModelEntry(Contract):
+    """A device's last report for a task."""
+
+    task: Identifier
+    version: int | None = Field(description="The version that it runs; null if it has none yet.")
+    failure: VersionFailure | None
+    pictures: int
+    errors: int
+    queued: int
+    reported_at: str
+
+
+class DeviceTraining(Contract):
+    """A device's part in a task's rounds."""
+
+    task: Identifier
+    examples: int
+    seen_at: str = Field(description="When it last asked for work, updated at most every five minutes.")
+    counted: int = Field(description="Number of accepted updates.")
+    refused: int = Field(description="Number of refused updates since the last accepted one.")
+    reason: str | None = Field(description="Reason for the last refusal.")
+    suspended_at: str | None = Field(description="Since when too many refusals have kept it from this task.")
+
+
+class DeviceEntry(Contract):
+    """An enrolled device."""
+
+    device: Identifier
+    name: Identifier
+    state: Literal["enrolled", "suspended", "revoked"] = Field(description="`suspended` is by an operator.")
+    enrolled_at: str
+    suspended_at: str | None
+    revoked_at: str | None
+    seen_at: str | None = Field(description="When it last reported, or asked for work.")
+    software: str | None = Field(description="Version of its program, in its last report.")
+    models: tuple[DeviceModelEntry, ...]
+    training: tuple[DeviceTraining, ...]
+
+
+class DeviceList(Contract):
+    """A page of devices, by name. `next` is for the following page; null: this is the last page."""
+
+    devices: tuple[DeviceEntry, ...]
+    next: str | None
+    is_complete: bool = Field(
+        description="False while devices that an earlier version enrolled may be missing. Each request adds some of them."
+    )
+
+
+class SiteRefusal(Contract):
+    """Work that a site has refused or missed, and that was its last in a run."""
+
+    run_id: Identifier
+    round: int
+    at: str
+    reason: str
+
+
+class SiteEntry(Contract):
+    """A site that has joined."""
+
+    name: Identifier
+    state: Literal["joined", "suspended", "left"]
+    account: str | None = Field(description="Null for a site on a server.")
+    region: str | None
+    tasks: tuple[Identifier, ...]
+    joined_at: str
+    suspended_at: str | None
+    left_at: str | None
+    seen_at: str | None = Field(
+        description=f"When the last work that it has fetched was given; null after {limits.SITE_WORK_DAYS} days without any."
+    )
+    refusals: tuple[SiteRefusal, ...] = Field(description="The latest ones of those days, newest first.")
+
+
+class SiteList(Contract):
+    """A page of sites, by name. `next` is for the following page; null: this is the last page."""
+
+    sites: tuple[SiteEntry, ...]
+    next: str | None
+
+
+class NewDevice(Contract):
+    """A device that should enrol."""
+
+    name: Identifier
+
+
+class NewSite(Contract):
+    """A site that should join."""
+
+    name: Identifier
+    tasks: tuple[Identifier, ...] = Field(min_length=1, max_length=limits.MAX_SITE_TASKS)
+    account: str | None = Field(
+        max_length=20, description="The number of its AWS account; null for a site on a server."
+    )
+
+
+class Confirmation(Contract):
+    """The confirmation of a revocation, which cannot be undone."""
+
+    confirm: str = Field(max_length=200, description="The name of the device or site.")

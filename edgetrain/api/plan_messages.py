@@ -1,0 +1,59 @@
+"""The API's responses about runs that have not started."""
+
+from pydantic import Field
+
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.estimates import ExamplePrivacyPlan, PrivacyPlan
+
+
+class TaskBudget(Contract):
+    """The privacy budget of a task's data. Runs without `privacy` are refused."""
+
+    epsilon: float
+    spent: float = Field(description="Epsilon of all uses so far.")
+    delta: float
+
+
+class StartableTask(Contract):
+    """A task with a training program, and who can train it."""
+
+    task: Identifier
+    title: str
+    clients: int = Field(ge=0, description="Number of clients in its imported data.")
+    has_trainer: bool = Field(description="True if it has its own training code, which only devices and sites run.")
+    budget: TaskBudget | None
+    sites: tuple[Identifier, ...] = Field(description="Those that have joined for it, and are not suspended.")
+
+
+class PlanOptions(Contract):
+    """What a run's input can name."""
+
+    tasks: tuple[StartableTask, ...]
+    strategies: tuple[str, ...]
+
+
+class Estimate(Contract):
+    """Time, data transfer and cost of a run, as `edgetrain plan` estimates them."""
+
+    seconds: float
+    seconds_per_round: float
+    update_bytes: int = Field(description="Size of all updates that clients send.")
+    kept_bytes: int = Field(description="Size of the data that the run stores.")
+    dollars: float = Field(description="Cost on AWS, by list prices.")
+    prices_of: str = Field(description="Date of the prices.")
+    is_rough: bool = Field(
+        description="True if there are no finished rounds to go by. The time is then a guess for AWS."
+    )
+    warnings: tuple[str, ...]
+
+
+class RunPlan(Contract):
+    """What would happen if a run were started now."""
+
+    refusal: str | None = Field(default=None, description="Why it would be refused. All other fields are then null.")
+    rounds: int | None = None
+    clients_per_round: int | None = None
+    estimate: Estimate | None = None
+    no_estimate: str | None = Field(default=None, description="Why there is no estimate.")
+    privacy: PrivacyPlan | None = None
+    example_privacy: ExamplePrivacyPlan | None = None

@@ -1,0 +1,69 @@
+"""The API's requests and responses about which versions endpoints and devices run."""
+
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.devices import RolloutDocument
+
+VersionNumber = Annotated[int, Field(ge=1, lt=10**9, strict=True)]
+
+
+class ServedVersion(Contract):
+    """A task's endpoint."""
+
+    version: int | None = Field(description="The version that it serves, or changes to; null if it waits for one.")
+    is_changing: bool
+
+
+class ModelEntry(Contract):
+    """A task that has published versions."""
+
+    task: Identifier
+    versions: int = Field(ge=1, description="Their number.")
+    newest: int = Field(ge=1)
+    is_detector: bool = Field(description="True if endpoints and devices can run the newest version.")
+    endpoint: ServedVersion | None
+    rollout: RolloutDocument | None
+
+
+class ModelList(Contract):
+    """All tasks that have published versions, by name."""
+
+    models: tuple[ModelEntry, ...]
+    can_roll_out: bool = Field(description="False if the deployment does not let the API sign roll-outs.")
+
+
+class PromotionRequest(Contract):
+    """The version that a task's endpoint should serve."""
+
+    version: VersionNumber
+    force: bool = Field(
+        default=False, strict=True, description="Also deploy a detector that does not beat a constant box."
+    )
+
+
+class PromotionEntry(Contract):
+    """A promotion. If it fails, the endpoint keeps its previous version."""
+
+    id: Identifier
+    task: Identifier
+    version: int = Field(ge=1)
+    status: Literal["RUNNING", "SUCCEEDED", "FAILED"]
+    error: str | None
+
+
+class RolloutRequest(Contract):
+    """The version that devices should run."""
+
+    version: VersionNumber
+    percent: int = Field(default=100, ge=1, le=100, strict=True, description="Share of the devices.")
+
+
+class RollbackRequest(Contract):
+    """The roll-out to undo."""
+
+    sequence: int = Field(
+        ge=1, strict=True, description="Its `sequence`, so that a later one is not undone by mistake."
+    )

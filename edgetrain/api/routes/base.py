@@ -1,0 +1,65 @@
+"""The description of a route, and the errors that several have in common."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from edgetrain.api.refusals import UPDATES, code_of_update
+from edgetrain.contracts import Contract
+
+
+@dataclass(frozen=True)
+class Reply:
+    """A successful response: its meaning, the type of its JSON body, and its headers with their meanings."""
+
+    about: str
+    body: Any = None
+    headers: Mapping[str, str] = field(default_factory=dict)
+    example: Any = None
+
+
+@dataclass(frozen=True)
+class ApiRoute:
+    """A route. `key` is its method and path, and `errors` are its codes in `edgetrain.api.refusals`.
+
+    A person's token needs one of the `scopes`. Without any, the route is only for devices (`for_devices`), or public. `files` are the
+    media types that it accepts in addition to a JSON `body`.
+    """
+
+    key: str
+    tag: str
+    summary: str
+    replies: Mapping[int, Reply]
+    errors: tuple[str, ...] = ()
+    about: str = ""
+    scopes: tuple[str, ...] = ("detect", "admin")
+    for_devices: bool = False
+    query: type[Contract] | None = None
+    body: Any = None
+    example: Any = None
+    files: tuple[str, ...] = ()
+
+
+CONTRIBUTORS: Final = ("contribute", "admin")
+
+STORED: Final = ("storage_unavailable",)
+OF_TASK: Final = ("task_not_found", *STORED)
+OBJECTS: Final = ("objects_invalid", "class_invalid", "box_invalid")
+PICTURE: Final = (
+    "file_missing",
+    "file_invalid",
+    "picture_empty",
+    "picture_damaged",
+    "picture_too_large",
+    "picture_dimensions",
+    "picture_type",
+)
+FEEDBACK: Final = (*PICTURE, *OBJECTS, "version_invalid", "version_not_found", "file_not_found", *OF_TASK)
+UPDATE: Final = ("ticket_used", "update_too_large", *(code_of_update(error.__name__) for error in UPDATES))
+#: Errors about a device's token in a request that changes something.
+CHANGING: Final = ("token_for_reading", "token_used")
+
+
+def with_etag(about: str, body: type[Contract], etag: str, unchanged: str) -> dict[int, Reply]:
+    """Return the replies of a route that answers conditional requests."""
+    return {200: Reply(about, body, {"ETag": etag}), 304: Reply(unchanged, headers={"ETag": etag})}

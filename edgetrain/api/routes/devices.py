@@ -1,0 +1,124 @@
+"""Routes that devices and sites call with their own keys."""
+
+from dataclasses import replace
+from typing import Any, Final
+
+from edgetrain import contracts
+from edgetrain.api import messages, queries
+from edgetrain.api.http import OF_SITES
+from edgetrain.api.routes import rounds
+from edgetrain.api.routes.base import (
+    CHANGING,
+    FEEDBACK,
+    OF_TASK,
+    STORED,
+    UPDATE,
+    ApiRoute,
+    Reply,
+    with_etag,
+)
+
+
+def _of_devices(route: ApiRoute, **changes: Any) -> ApiRoute:
+    return replace(
+        route, key=route.key.replace(" /", " /device/"), tag="devices", scopes=(), for_devices=True, **changes
+    )
+
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "EnrolDevice": ApiRoute(
+        "POST /device/enrolment",
+        "devices",
+        "Enrol a device with a code and a public key",
+        {200: Reply("The device's identity, and the publisher's public key", contracts.Enrolment)},
+        ("enrolment_refused", *STORED),
+        "Repeating the request with the same code and key returns the same response.",
+        scopes=(),
+        body=contracts.EnrolmentRequest,
+    ),
+    "GetDeviceModel": ApiRoute(
+        "GET /device/models/{task}",
+        "devices",
+        "The version that this device has to run",
+        with_etag(
+            "The version with its signatures",
+            contracts.DeviceModel,
+            "Identifies the order and this device's version, not the URLs",
+            "Nothing has changed for this device",
+        ),
+        ("not_rolled_out", *OF_TASK),
+        "Devices must first check the signatures, and that the order's `sequence` never decreases.",
+        scopes=(),
+        for_devices=True,
+    ),
+    "AddDeviceReport": ApiRoute(
+        "POST /device/reports",
+        "devices",
+        "Report the device's status",
+        {204: Reply("The report is stored")},
+        (*CHANGING, *STORED),
+        scopes=(),
+        for_devices=True,
+        body=contracts.DeviceReport,
+    ),
+    "AddDeviceFeedback": ApiRoute(
+        "POST /device/feedback",
+        "devices",
+        "Send a picture of the device with its detections",
+        {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
+        ("client_set_aside", *CHANGING, *FEEDBACK),
+        "Like `POST /feedback`, but with the picture itself and the device as its source.",
+        scopes=(),
+        for_devices=True,
+        body=messages.DeviceFeedbackRequest,
+    ),
+    "GetSiteWork": ApiRoute(
+        "GET /device/site/work",
+        "devices",
+        "Work for this site",
+        {
+            200: Reply("The work", contracts.SiteTicket),
+            204: Reply("There is none", headers={"Retry-After": "Seconds to wait"}),
+        },
+        ("not_a_site", *STORED),
+        scopes=(),
+        for_devices=True,
+        query=queries.SiteWorkQuery,
+    ),
+    "AddSiteAnswer": ApiRoute(
+        "POST /device/site/answers",
+        "devices",
+        "End a site's work with its result or a refusal",
+        {200: Reply("The answer is stored, or its update has to be uploaded", contracts.UpdateReply)},
+        ("not_a_site", "client_set_aside", "ticket_unknown", "update_late", *UPDATE, *CHANGING, *STORED),
+        "If the response has a URL, upload the update with `PUT`, and send the answer again.",
+        scopes=(),
+        for_devices=True,
+        body=contracts.SiteAnswer,
+    ),
+    "RemoveSite": ApiRoute(
+        "POST /device/site/leave",
+        "devices",
+        "Leave the federation",
+        {204: Reply("The site has left, and its key is revoked")},
+        ("not_a_site", *CHANGING, *STORED),
+        scopes=(),
+        for_devices=True,
+    ),
+}
+ROUTES.update(
+    GetNextTaskByDevice=_of_devices(
+        rounds.ROUTES["GetNextTask"], query=queries.WorkQuery, errors=("client_set_aside", *OF_TASK)
+    ),
+    AddHeartbeatByDevice=_of_devices(rounds.ROUTES["AddHeartbeat"], errors=("client_set_aside", *rounds.TICKET)),
+    AddUpdateByDevice=_of_devices(
+        rounds.ROUTES["AddUpdate"], errors=("client_set_aside", *rounds.ROUTES["AddUpdate"].errors, *CHANGING)
+    ),
+)
+ROUTES.update(
+    {
+        name: replace(route, errors=(*route.errors, "not_a_device"))
+        for name, route in ROUTES.items()
+        if route.for_devices and OF_SITES not in route.key
+    }
+)

@@ -1,0 +1,97 @@
+"""Routes for pictures: detections, and corrections with their review."""
+
+from typing import Annotated, Final
+
+from pydantic import Field
+
+from edgetrain import limits
+from edgetrain.api import messages, queries, samples
+from edgetrain.api.routes.base import (
+    CONTRIBUTORS,
+    FEEDBACK,
+    OBJECTS,
+    OF_TASK,
+    PICTURE,
+    ApiRoute,
+    Reply,
+)
+
+#: A person's token has the scope `contribute`: the functions check whether the person is a reviewer (edgetrain/api/callers.py).
+REVIEWERS: Final = ("contribute", "review", "admin")
+FOR_REVIEWERS: Final = (
+    "For reviewers: people of the group `reviewers`, and machine users with the scope `review` or `admin`."
+)
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "DetectObjects": ApiRoute(
+        "POST /detections",
+        "detections",
+        "Detect objects in a picture",
+        {
+            200: Reply(
+                "The detections, sorted by score from high to low. The list may be empty",
+                Annotated[list[messages.Prediction], Field(min_length=1, max_length=1)],
+                {
+                    "X-Picture-Id": "Id of the stored picture; absent if pictures are not stored",
+                    "X-Model-Version": "The model version of the endpoint",
+                },
+                samples.PREDICTION,
+            )
+        },
+        (
+            *PICTURE,
+            "name_invalid",
+            "unsupported_media_type",
+            *("endpoint_busy", "endpoint_failed", "endpoint_unavailable", "too_slow", *OF_TASK),
+        ),
+        f"JPEG or PNG by content, at most {limits.PICTURE_BYTES} bytes and {limits.PICTURE_SIDE} pixels a side. EXIF's orientation is "
+        "respected: coordinates are those of the upright picture. The picture is stored for a day under the id in "
+        "`X-Picture-Id`, unless the deployment does not store pictures.",
+        query=queries.DetectionQuery,
+        body=messages.DetectionRequest,
+        example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.PICTURE}"},
+        files=("image/jpeg", "image/png"),
+    ),
+    "SendFeedback": ApiRoute(
+        "POST /feedback",
+        "feedback",
+        "Send a picture with corrected boxes",
+        {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
+        ("sent_picture_not_found", *FEEDBACK),
+        "Refer to the picture by the `X-Picture-Id` of a response, or send it as `file`. It is stored until the operator deletes it, "
+        "and used for training after a reviewer has accepted it.",
+        CONTRIBUTORS,
+        body=messages.FeedbackRequest,
+        example=samples.CORRECTION,
+    ),
+    "ListFeedback": ApiRoute(
+        "GET /feedback/{task}",
+        "feedback",
+        "List pending or reviewed feedback",
+        {200: Reply("One page", messages.FeedbackList)},
+        ("not_a_reviewer", *OF_TASK),
+        FOR_REVIEWERS,
+        REVIEWERS,
+        query=queries.FeedbackQuery,
+    ),
+    "GetFeedback": ApiRoute(
+        "GET /feedback/{task}/{id}",
+        "feedback",
+        "One piece of feedback with a URL for its picture",
+        {200: Reply("The boxes and the URL of the picture", messages.FeedbackShown)},
+        ("feedback_not_found", "not_a_reviewer", *OF_TASK),
+        FOR_REVIEWERS,
+        REVIEWERS,
+    ),
+    "ReviewFeedback": ApiRoute(
+        "POST /feedback/{task}/{id}/review",
+        "feedback",
+        "Accept or reject feedback; the decision is final",
+        {200: Reply("The feedback is reviewed", messages.FeedbackReceipt)},
+        ("decision_invalid", *OBJECTS, "feedback_not_found", "already_reviewed", "not_a_reviewer", *OF_TASK),
+        FOR_REVIEWERS,
+        REVIEWERS,
+        body=messages.ReviewRequest,
+        example={"decision": "accept"},
+    ),
+}

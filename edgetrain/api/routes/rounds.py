@@ -1,0 +1,69 @@
+"""Routes for browsers that train in rounds."""
+
+from typing import Final
+
+from edgetrain import contracts, limits
+from edgetrain.api import queries
+from edgetrain.api.routes.base import (
+    CONTRIBUTORS,
+    OF_TASK,
+    STORED,
+    UPDATE,
+    ApiRoute,
+    Reply,
+)
+
+TICKET: Final = ("ticket_unknown", "ticket_of_another", "update_late", *STORED)
+
+ROUTES: Final[dict[str, ApiRoute]] = {
+    "ListTasks": ApiRoute(
+        "GET /tasks",
+        "rounds",
+        "Tasks that clients can train",
+        {200: Reply("Tasks that have a training program", contracts.JoinableTasks)},
+        STORED,
+        scopes=CONTRIBUTORS,
+    ),
+    "GetNextTask": ApiRoute(
+        "GET /tasks/next",
+        "rounds",
+        "Work for one client in one round",
+        {
+            200: Reply("A ticket with everything that training needs", contracts.Ticket),
+            204: Reply(
+                "There is no work at the moment",
+                headers={
+                    "Retry-After": "Seconds until the next request",
+                    "X-Waits-For": "The reason for no work: `power`, `network` or `idle`; `upgrade` if the client lacks a feature; "
+                    "`code` if it has not allowed the round's code; `trainer` for a browser, if the task has its own Python code; "
+                    "`program` if the task has no training program",
+                },
+            ),
+        },
+        ("client_set_aside", "too_many_browsers", *OF_TASK),
+        "A client keeps the same ticket until it has used it. If there is no work, the response says when to ask again.",
+        CONTRIBUTORS,
+        query=queries.BrowserWorkQuery,
+    ),
+    "AddHeartbeat": ApiRoute(
+        "POST /rounds/{id}/heartbeat",
+        "rounds",
+        "Report that a client is still training",
+        {200: Reply("The round is waiting for the update", contracts.HeartbeatReply)},
+        TICKET,
+        f"Expected every {limits.HEARTBEAT_SECONDS} seconds while it trains.",
+        CONTRIBUTORS,
+        body=contracts.Heartbeat,
+    ),
+    "AddUpdate": ApiRoute(
+        "POST /rounds/{id}/updates",
+        "rounds",
+        "Send an update",
+        {200: Reply("The update is accepted, or has to be uploaded", contracts.UpdateReply)},
+        (*TICKET, *UPDATE),
+        "Send the same request twice: the first response has a URL for uploading the update with `PUT`. The second "
+        "response, after the upload, has `counted`. It is safe to repeat a request after a lost response.",
+        CONTRIBUTORS,
+        body=contracts.UpdateOffer,
+    ),
+}

@@ -1,0 +1,76 @@
+"""Estimates for a run that has not started: its time, cost and privacy loss."""
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, Document
+from edgetrain.contracts.run_input import RunInput
+
+
+class PrivacyPlan(Document):
+    """The maximum privacy loss of a private run per client, and its noise."""
+
+    clients: int = Field(
+        description="Number of clients in the data, of which each is selected for a round independently."
+    )
+    clients_per_round: int = Field(description="Expected number of clients in each round.")
+    rounds: int
+    noise_multiplier: float = Field(description="Standard deviation of the noise, as a multiple of the clip norm.")
+    epsilon: float = Field(description="For those who do not know who was drawn.")
+    cohort_epsilon: float = Field(
+        description="For those who know who was drawn: the operator, and readers of the report."
+    )
+    delta: float
+    metric_deviation: float | None = Field(
+        default=None,
+        description="Largest standard deviation of the noise on the last round's metric, as a share of its range; null without one.",
+    )
+
+
+class ExamplePrivacyPlan(Document):
+    """The maximum privacy loss of a run per example, and its noise."""
+
+    steps: int = Field(description="Number of a client's steps in each round.")
+    sampling_rate: float
+    noise_multiplier: float = Field(
+        description="Standard deviation of each step's noise, as a multiple of the clip norm."
+    )
+    epsilon: float | None = Field(
+        description="Of the model, including its task and base versions; null if it has none."
+    )
+    delta: float
+    unprotected: str | None = Field(default=None, description="Why the model has no epsilon.")
+
+
+class PlanDocument(Document):
+    """`edgetrain plan --json`: estimates for a run."""
+
+    task: str
+    rounds: int
+    clients_per_round: int
+    seconds: float = Field(description="Estimated duration of all rounds in this cloud.")
+    seconds_per_round: float
+    update_bytes: int = Field(description="Size of all updates that clients send.")
+    kept_bytes: int = Field(description="Size of the data that the run stores in RunsBucket.")
+    dollars: float = Field(description="Cost on AWS, by list prices; the embedded cloud is free.")
+    prices_of: str = Field(description="Date of the prices.")
+    recorded_runs: tuple[str, ...] = Field(
+        description="Finished runs in this cloud that the estimates are based on, newest first."
+    )
+    is_measured: bool = Field(
+        description="True if the training time was measured on this machine, because no run of the task's program is available."
+    )
+    sent: int = Field(default=0, description="Number of parameters in a client's update.")
+    frozen: int = Field(default=0, description="Number of parameters in frozen layers, which are not sent.")
+    privacy: PrivacyPlan | None = Field(default=None, description="Null if the run is not private.")
+    example_privacy: ExamplePrivacyPlan | None = Field(default=None, description="Null if the run has none.")
+    warnings: tuple[str, ...] = Field(
+        default=(), description="Quotas of AWS that the run may exceed, and what to change."
+    )
+
+
+class Rehearsed(Contract):
+    """A run that would be accepted: its input with the task's defaults, and its privacy loss."""
+
+    input: RunInput
+    privacy: PrivacyPlan | None
+    example_privacy: ExamplePrivacyPlan | None

@@ -1,0 +1,17 @@
+"""The state of the state machine `Promotion`."""
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, Identifier
+
+
+class VersionPromotion(Contract):
+    """A promotion that the API has started. `before` is the content of `served.json` at that time, `config` that of `Begun`."""
+
+    id: Identifier
+    task: Identifier
+    version: int = Field(ge=1)
+    endpoint: str
+    before: str | None
+    config: str | None = None
+    is_live: bool = False

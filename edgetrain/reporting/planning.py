@@ -1,0 +1,279 @@
+"""Estimate the time, data transfer and cost of a run before it starts."""
+
+import os
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import islice, pairwise
+from statistics import mean, median
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys, limits
+from edgetrain.contracts import ClientSettings, FileEntry, ProgramPointer, RunInput, RunRecord, TaskSpec
+from edgetrain.contracts.estimates import PlanDocument
+from edgetrain.errors import UsageError
+from edgetrain.federated import weights
+from edgetrain.federated.client_settings import settings_of_run
+from edgetrain.federated.input_checks import parse_input
+from edgetrain.federated.memory import check_memory
+from edgetrain.federated.privacy.example_origins import earlier_uses
+from edgetrain.federated.privacy.origins import origins_of
+from edgetrain.federated.privacy.planning import plan_example_privacy, plan_privacy
+from edgetrain.federated.protocol.formats import FORMATS
+from edgetrain.federated.strategies import get_strategy, state_names
+from edgetrain.reporting import prices
+from edgetrain.reporting.costs import LONGEST_STEP, batches, kept_bytes, lines_of
+from edgetrain.reporting.facts import CountedRound, RoundFacts
+from edgetrain.reporting.forecast import Duration, Work, forecast
+from edgetrain.reporting.reading import Stores, read_last_rounds
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.steps import examples_trained
+from edgetrain.stores.base import read_verified
+from edgetrain.stores.current_task import file_of, find_base_version, has_trainer, read_index, read_program
+from edgetrain.stores.strategy_code import read_strategy_code
+from edgetrain.support.architectures import Architecture
+from edgetrain.support.function_memory import FunctionMemory
+
+#: Number of recent runs that an estimate is based on, and of rounds in each.
+RUNS, ROUNDS = 8, 20
+#: Number of examples for measuring the training time if the task has no finished run.
+MEASURED_EXAMPLES: Final = 64
+#: Number of steps on all of them, if examples are protected.
+MEASURED_STEPS: Final = 4
+#: The least time that a function is assumed to need for a client's requests to STS, S3 and DynamoDB.
+CLIENT_REQUESTS_SECONDS: Final = 0.1
+#: Work and duration of a round in an embedded cloud on two processors, used if there is no finished run.
+UNRECORDED: Final = (
+    Work(batches=10, lanes=2, client_seconds=1.0, update_bytes=1_500_000),
+    Duration(training=1.7, closing=0.7, evaluating=0.15, between=0.1),
+)
+#: What AWS is assumed to add to each phase of such a round. Nothing was measured there: a Distributed Map of 100 empty items is reported
+#: to take 7 seconds, and each other function that the state machine calls is given half a second.
+UNRECORDED_ON_AWS: Final = Duration(training=7.5, closing=1.0, evaluating=0.5, between=0.5)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Platform:
+    """Where a run would take place. `is_local`: in an embedded cloud on this machine.
+
+    A planner without `reads_examples` has no access to the test set, and measures the training time on generated examples.
+    """
+
+    architecture: Architecture
+    memory: FunctionMemory | None
+    is_local: bool
+    reads_examples: bool
+
+
+@dataclass(frozen=True)
+class _Recorded:
+    """The last rounds of one run."""
+
+    run: RunRecord
+    rounds: Sequence[RoundFacts]
+
+    @property
+    def seconds_of_an_example(self) -> float | None:
+        """Return the clients' mean training time for one example in one pass, or None if it was not reported."""
+        known = [round_ for round_ in self.rounds if round_.accepted and round_.client_seconds]
+        trained = sum(_trained(round_.examples / round_.accepted, round_.accepted, self.run.client) for round_ in known)
+        return sum(round_.client_seconds for round_ in known) / trained if trained else None
+
+    def work(self, round_: RoundFacts, *, is_local: bool) -> Work:
+        """Return the work of a round."""
+        functions = batches(self.run.input, round_)
+        return Work(
+            batches=functions,
+            lanes=_lanes(functions, is_local=is_local),
+            client_seconds=round_.client_seconds,
+            update_bytes=round_.update_bytes or 0,
+        )
+
+
+def estimate(stores: Stores, platform: Platform, run_input: Mapping[str, Any]) -> PlanDocument:
+    """Estimate the time, data transfer and cost of a run with this input.
+
+    Raises:
+        InvalidRunInput: a field is invalid, or the functions have too little memory for the model; the message names the setting.
+        DataNotFound: the task has no data.
+        UsageError: the run has no clients that are Lambda functions.
+    """
+    wanted = parse_input(dict(run_input))
+    if has_trainer(stores.models, wanted.task):
+        raise UsageError(f"a plan covers only Lambda functions, which do not run the trainer of task {wanted.task}")
+    index = read_index(stores.data, wanted.task)
+    program, spec = read_program(stores.models, index)
+    wanted = wanted.fitted_to(len(index.clients), wanted.defaults_for(spec, index))
+    if not wanted.functions:
+        raise UsageError(
+            "a plan covers only clients that are Lambda functions: expected clients_per_round of 1 or more"
+        )
+    origins = None
+    if wanted.privacy is not None:
+        origins = origins_of(wanted, index, program, spec, find_base_version(stores.models, wanted))
+    recorded = list(_recorded(stores))
+    alike = [run for run in recorded if run.run.program_id == program.program_id]
+    code = read_strategy_code(stores.models, wanted.strategy)
+    settings, example_plan = settings_of_run(wanted, spec, code), None
+    if platform.memory is not None:
+        check_memory(platform.memory, wanted, spec, settings)
+    if wanted.example_privacy is not None:
+        earlier = earlier_uses(index, program, find_base_version(stores.models, wanted))
+        example_plan = plan_example_privacy(settings, wanted.rounds, earlier, wanted.example_privacy.delta)
+    as_fast = [run for run in alike if (run.run.client.example_privacy is None) == (example_plan is None)]
+    known = [rate for run in as_fast if (rate := run.seconds_of_an_example) is not None]
+    test = index.test if platform.reads_examples else None
+    rate = median(known) if known else _measured(stores, test, program, spec, settings)
+    examples = mean(client.num_examples for client in index.clients)
+    a_model = spec.exchanged(settings).model_bytes
+    functions = min(wanted.max_concurrency, wanted.functions)
+    work = Work(
+        batches=functions,
+        lanes=_lanes(functions, is_local=platform.is_local),
+        client_seconds=rate * _trained(examples, wanted.functions, settings),
+        update_bytes=wanted.functions * _update_bytes(alike, wanted, spec.exchanged(settings)),
+    )
+    rounds = [
+        (run.work(one, is_local=platform.is_local), duration)
+        for run in recorded
+        for one, duration in zip(run.rounds, durations(run.rounds), strict=True)
+    ]
+    expected = forecast(rounds or [UNRECORDED], work)
+    if not rounds and not platform.is_local:
+        expected = Duration(
+            **{phase: seconds + getattr(UNRECORDED_ON_AWS, phase) for phase, seconds in vars(expected).items()}
+        )
+    arrays = len(state_names(get_strategy(wanted.strategy, code=code)))
+    rounds_of_plan = _rounds(wanted, work, expected, arrays, platform.architecture)
+    lines = lines_of(rounds_of_plan, wanted, a_model)
+    return PlanDocument(
+        task=wanted.task,
+        rounds=wanted.rounds,
+        clients_per_round=wanted.functions,
+        seconds=round(wanted.rounds * expected.seconds, 1),
+        seconds_per_round=round(expected.seconds, 2),
+        update_bytes=wanted.rounds * work.update_bytes,
+        kept_bytes=kept_bytes(rounds_of_plan, a_model),
+        dollars=round(sum(line.dollars for line in lines), 6),
+        prices_of=prices.DATE,
+        recorded_runs=tuple(run.run.run_id for run in recorded),
+        is_measured=not known,
+        sent=spec.exchanged(settings).parameters,
+        frozen=spec.constants,
+        privacy=None if origins is None else plan_privacy(wanted, len(index.clients), origins),
+        example_privacy=example_plan,
+        warnings=tuple(_warnings(wanted, work)),
+    )
+
+
+def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
+    """Yield a sentence for each quota of AWS that the run may exceed."""
+    most = limits.STS_REQUESTS_PER_SECOND
+    seconds_of_a_client = work.client_seconds / wanted.functions + CLIENT_REQUESTS_SECONDS
+    if wanted.functions > most and work.batches > most * seconds_of_a_client:
+        fewer = max(1, int(most * seconds_of_a_client))
+        yield (
+            f"On AWS, {work.batches:,} functions may ask STS for more than the {most} sessions a second that an account gets, one for "
+            f"each client. Clients that are throttled again and again are lost: use max_concurrency {fewer} or less."
+        )
+
+
+def durations(rounds: Sequence[RoundFacts]) -> list[Duration]:
+    """Return the durations of each round's phases. The last round gets the median pause."""
+    between = [max(0.0, after.started_at - before.ended_at) for before, after in pairwise(rounds)]
+    usual = median(between) if between else 0.0
+    return [
+        Duration(
+            training=(round_.sealed_at or round_.closed_at) - round_.started_at,
+            closing=round_.closed_at - (round_.sealed_at or round_.closed_at),
+            evaluating=round_.ended_at - round_.closed_at,
+            between=min(gap, LONGEST_STEP),
+        )
+        for round_, gap in zip(rounds, [*between, usual], strict=True)
+    ]
+
+
+def _recorded(stores: Stores) -> Iterator[_Recorded]:
+    """Read the newest runs with finished rounds, except runs with devices, whose rounds include waiting times."""
+    rows = (row for row in stores.ledger.runs() if row.rounds_done)
+    for row in islice(rows, RUNS):
+        run, rounds = read_last_rounds(stores, row.run_id, ROUNDS)
+        if rounds and not run.input.devices:
+            yield _Recorded(run, rounds[1:] or rounds)  # the first one may have waited for functions to start
+
+
+def _lanes(functions: int, *, is_local: bool) -> int:
+    """Return the number of functions that compute in parallel: on AWS, each has its own processor."""
+    return min(functions, os.cpu_count() or 1) if is_local else functions
+
+
+def _trained(examples: float, clients: int, settings: ClientSettings) -> int:
+    """Return the number of examples that clients process in all passes. `examples` is the number for each client."""
+    trainings = 1 if settings.strategy is None else settings.strategy.trainings
+    return clients * trainings * examples_trained(max(1, round(examples)), settings)
+
+
+def _update_bytes(alike: Sequence[_Recorded], wanted: RunInput, exchanged: TaskSpec) -> int:
+    """Return the recorded median size of an update in the wanted format, or else the size that follows from the model."""
+    sizes = [
+        round_.update_bytes / round_.accepted
+        for run in alike
+        if run.run.input.update_format == wanted.update_format
+        for round_ in run.rounds
+        if round_.update_bytes and round_.accepted and not round_.refused
+    ]
+    return round(median(sizes)) if sizes else FORMATS[wanted.update_format].expected_size(exchanged)
+
+
+def _measured(
+    stores: Stores, test: FileEntry | None, program: ProgramPointer, spec: TaskSpec, settings: ClientSettings
+) -> float:
+    """Train on some examples of the `test` set, or on generated ones, on this machine. Returns the seconds for one example in one pass."""
+    files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
+    body, base = (read_verified(stores.models, entry.key, entry.sha256) for entry in files)
+    examples = _generated(spec) if test is None else weights.views(read_verified(stores.data, test.key, test.sha256))
+    few = {name: array[:MEASURED_EXAMPLES] for name, array in examples.items()}
+    trainer, rng = TrainingProgram(body, spec), np.random.default_rng(0)
+    x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
+    if settings.example_privacy is not None:  # with a share of so few examples, the noise would take most of the time
+        whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
+        settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
+    began = time.perf_counter()
+    trainer.train(weights.views(base), x, y, settings, rng, deadline=None)
+    return (time.perf_counter() - began) / examples_trained(len(x), settings)
+
+
+def _generated(spec: TaskSpec) -> dict[str, Any]:
+    """Return examples of the task's shapes. Inputs are below 1 and whole targets are 0, so both are valid as indexes."""
+    x = np.random.default_rng(0).random((MEASURED_EXAMPLES, *spec.x.shape), np.float32)
+    y = {y.name: np.full((MEASURED_EXAMPLES, *y.shape), y.dtype == "float32", y.dtype) for y in spec.y}
+    return {"x": x, **y}
+
+
+def _rounds(
+    wanted: RunInput, work: Work, expected: Duration, arrays: int, architecture: Architecture
+) -> list[CountedRound]:
+    """Return the planned rounds in the form that reports use. `arrays`: number of arrays in the strategy's state."""
+    found = []
+    for number in range(wanted.rounds):
+        started = number * expected.seconds
+        sealed = started + expected.training
+        closed = sealed + expected.closing
+        found.append(
+            CountedRound(
+                clients=wanted.functions,
+                accepted=wanted.functions,
+                tiles=-(-wanted.functions // wanted.updates_per_tile),
+                state_arrays=arrays,
+                client_seconds=work.client_seconds,
+                update_bytes=work.update_bytes,
+                started_at=started,
+                sealed_at=sealed,
+                closed_at=closed,
+                evaluated_at=closed + expected.evaluating,
+                architecture=architecture,
+            )
+        )
+    return found

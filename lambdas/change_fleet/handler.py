@@ -1,0 +1,17 @@
+"""Routes POST /devices/{device}/... and POST /sites/{site}/...: `edgetrain.api.change_fleet`."""
+
+from functools import partial
+
+from edgetrain.api import change_fleet
+from edgetrain.lambda_entry.console_entry import fleet, tickets
+from edgetrain.lambda_entry.route_entry import serve_routes
+
+FLEET = fleet()
+handler = serve_routes(
+    SuspendDevice=partial(change_fleet.suspend_device, FLEET),
+    ResumeDevice=partial(change_fleet.resume_device, FLEET, tickets()),
+    RevokeDevice=partial(change_fleet.revoke_device, FLEET),
+    SuspendSite=partial(change_fleet.suspend_site, FLEET),
+    ResumeSite=partial(change_fleet.resume_site, FLEET),
+    RevokeSite=partial(change_fleet.revoke_site, FLEET),
+)

@@ -1,0 +1,16 @@
+"""Routes POST /plans and GET /plans/options: `edgetrain.api.plan_run`."""
+
+from functools import partial
+
+from edgetrain.api.plan_run import get_plan_options, plan_run
+from edgetrain.lambda_entry.route_entry import serve_routes, sites
+from edgetrain.lambda_entry.state_entry import describe_executions, round_stores
+from edgetrain.reporting.planning import Platform, estimate
+from edgetrain.rounds.rehearsal import rehearse
+
+STORES = round_stores()
+PLATFORM = Platform(architecture=STORES.architecture, memory=STORES.memory, is_local=False, reads_examples=False)
+handler = serve_routes(
+    PlanRun=partial(plan_run, partial(rehearse, STORES, describe_executions()), partial(estimate, STORES, PLATFORM)),
+    GetPlanOptions=partial(get_plan_options, STORES, sites()),
+)

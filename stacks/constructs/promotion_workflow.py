@@ -1,0 +1,81 @@
+"""The state machine `Promotion`: deploy a version that an operator has chosen, and restore the previous one if that fails.
+
+A request to the API ends after seconds, and SageMaker needs minutes. The execution finishes the work even if the page is closed.
+"""
+
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import Duration
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_stepfunctions as sfn
+from constructs import Construct
+
+from edgetrain import keys, limits
+from edgetrain.cdk.access import NO_RESOURCE, STATE_MACHINE_TRACES_AND_LOGS, Access, Objects, without_resource
+from edgetrain.cdk.delivered_logs import delivered_logs
+from edgetrain.cdk.invocation import invoke
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.nag import acknowledge_resources
+from edgetrain.cdk.state_functions import StateSpec, state_functions
+from edgetrain.cdk.storage import Storage
+from edgetrain.contracts.promotions import VersionPromotion
+from edgetrain.deployment.targets import Target
+from stacks.constructs.central_workflow import LOOK
+from stacks.inference import Inference
+from stacks.references import weak
+
+STATE: Final = "ServeVersion"
+SERVED: Final = (keys.served_pointer("*"),)
+MANIFESTS: Final = f"models/*/{keys.MANIFEST_FILE}"
+
+
+class PromotionWorkflow(Construct):
+    """The state machine with its role and its log group. Its function is created in `scope`, next to the others."""
+
+    def __init__(
+        self,
+        scope: Construct,
+        construct_id: str,
+        *,
+        storage: Storage,
+        inference: Inference,
+        target: Target,
+        layers: Layers,
+        lambdas: Path,
+    ) -> None:
+        super().__init__(scope, construct_id)
+        access = Access(
+            models=Objects(reads=(MANIFESTS, *SERVED), writes=SERVED, deletes=SERVED),
+            replaces_endpoints=tuple(weak(endpoint.arn) for endpoint in inference.endpoints.values()),
+        )
+        self.functions = state_functions(
+            scope, {STATE: StateSpec(access=access)}, target=target, layers=layers, storage=storage, lambdas=lambdas
+        )
+        function = self.functions[STATE]
+        serve = invoke(self, STATE, function, {field: f"$.{field}" for field in VersionPromotion.model_fields})
+        is_live = sfn.Choice(self, "IsLive?")
+        is_live.when(sfn.Condition.boolean_equals("$.is_live", True), sfn.Succeed(self, "VersionPromoted"))
+        is_live.otherwise(sfn.Wait(self, "ContainersComeUp", time=sfn.WaitTime.duration(LOOK)).next(serve))
+        statements = [
+            iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[function.function.function_arn]),
+            without_resource(*STATE_MACHINE_TRACES_AND_LOGS),
+        ]
+        role = iam.Role(
+            self,
+            "Role",
+            assumed_by=iam.ServicePrincipal("states.amazonaws.com"),
+            inline_policies={"Grants": iam.PolicyDocument(statements=statements)},
+        )
+        acknowledge_resources(role, ["*"], NO_RESOURCE)
+        log_group = delivered_logs(self, "Logs", service="states", key=storage.key)
+        self.state_machine = sfn.StateMachine(
+            self,
+            "Machine",
+            comment="Promotion: let an endpoint serve a version, or keep its previous one.",
+            definition_body=sfn.DefinitionBody.from_chainable(serve.next(is_live)),
+            role=role.without_policy_updates(),
+            timeout=Duration.seconds(limits.PROMOTION_SECONDS),
+            tracing_enabled=True,
+            logs=sfn.LogOptions(destination=log_group, level=sfn.LogLevel.ALL, include_execution_data=False),
+        )

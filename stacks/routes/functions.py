@@ -1,0 +1,143 @@
+"""Create the routes' functions: give their specifications the names and ARNs of one deployment."""
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+from pathlib import Path
+from typing import Final
+
+from aws_cdk import ArnFormat, Duration, Stack
+from aws_cdk import aws_iam as iam
+from aws_cdk import aws_kms as kms
+
+from edgetrain import limits
+from edgetrain.cdk.access import Access, Objects
+from edgetrain.cdk.layers import Layers
+from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
+from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.targets import Target
+from stacks.constructs.promotion_workflow import PromotionWorkflow
+from stacks.federated import FederatedStack
+from stacks.inference import Inference
+from stacks.references import output_of, weak
+from stacks.routes import DATA, LEDGER, MODELS, RUNS, RouteSpec
+from stacks.routes.contributions import CONTRIBUTION_ROUTES
+from stacks.routes.devices import DEVICE_ROUTES
+from stacks.routes.fleet import FLEET_ROUTES
+from stacks.routes.models import MODEL_ROUTES
+from stacks.routes.pictures import INCOMING, PICTURE_ROUTES
+from stacks.routes.runs import RUN_ROUTES
+
+#: By the name of the function.
+FUNCTIONS: Final[dict[str, RouteSpec]] = {
+    **PICTURE_ROUTES,
+    **RUN_ROUTES,
+    **MODEL_ROUTES,
+    "GetOpenapi": RouteSpec(variables=("SIGN_IN_URL",), rate=limits.OPENAPI_RATE, burst=limits.OPENAPI_BURST),
+    **CONTRIBUTION_ROUTES,
+    **DEVICE_ROUTES,
+    **FLEET_ROUTES,
+}
+
+
+@dataclass(frozen=True, kw_only=True)
+class RouteFunctions:
+    """What the functions of one `stack` may refer to. `urls` are variables that this stack knows."""
+
+    stack: Stack
+    target: Target
+    layers: Layers
+    lambdas: Path
+    storage: Storage
+    publisher: kms.IKey
+    inference: Inference
+    federated: FederatedStack
+    promotion: PromotionWorkflow
+    urls: Mapping[str, str]
+    keeps_pictures: bool
+    signs_rollouts: bool
+
+    def create(self, name: str) -> LeastPrivilegeFunction:
+        """Create the function of this name."""
+        spec = FUNCTIONS[name]
+        if "Sign" in spec.publisher and not self.signs_rollouts:
+            spec = replace(spec, access=Access(), publisher=())
+        values = {**self._variables, "STATE_MACHINE_ARN": self._machines[spec.machine][0]}
+        return LeastPrivilegeFunction(
+            self.stack,
+            f"{name}Function",
+            kind="route",
+            name=name,
+            target=self.target,
+            layers=self.layers.with_another(*spec.extras),
+            access=self._access(spec),
+            grants=self._grants(spec),
+            storage=self.storage,
+            environment={variable: value for variable in spec.variables if (value := values[variable]) is not None},
+            memory_mb=spec.memory_mb,
+            timeout=Duration.seconds(limits.API_FUNCTION_SECONDS),
+            lambdas=self.lambdas,
+        )
+
+    def _access(self, spec: RouteSpec) -> Access:
+        """Return the function's own grants, with those on endpoints and on executions."""
+        endpoints = tuple(weak(one.arn) for one in self.inference.endpoints.values()) if spec.endpoints else ()
+        if spec.endpoints == "invokes":  # it cannot read the pictures that it has stored
+            return Access(data=Objects(writes=(INCOMING,) if self.keeps_pictures else ()), endpoints=endpoints)
+        machine, executions = self._machines[spec.machine]
+        return replace(
+            spec.access,
+            executions=tuple(
+                (action, machine if action == "StartExecution" else executions) for action in spec.executions
+            ),
+            answers=(machine,) if spec.answers_rounds else (),
+            describes_endpoints=endpoints,
+        )
+
+    def _grants(self, spec: RouteSpec) -> list[iam.PolicyStatement]:
+        grants = [
+            iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
+            for action in spec.publisher
+        ]
+        if spec.asks_keeper and (keeper := self._keeper) is not None:
+            grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper]))
+        return grants
+
+    @cached_property
+    def _machines(self) -> dict[str, tuple[str, str]]:
+        """Return each state machine's ARN, and a pattern for those of its executions."""
+        own = self.promotion.state_machine
+        machines = {
+            "FederatedTraining": [output_of(self.federated, f"StateMachine{part}") for part in ("Arn", "Name")],
+            "Promotion": [own.state_machine_arn, own.state_machine_name],
+        }
+        executions = partial(
+            self.stack.format_arn, service="states", resource="execution", arn_format=ArnFormat.COLON_RESOURCE_NAME
+        )
+        return {machine: (arn, executions(resource_name=f"{name}:*")) for machine, (arn, name) in machines.items()}
+
+    @property
+    def _keeper(self) -> str | None:
+        return output_of(self.federated, "MaskKeeper") if self.federated.has_keeper else None
+
+    @cached_property
+    def _variables(self) -> dict[str, str | None]:
+        """Return the variables that `edgetrain.lambda_entry` reads for routes; None for one that this deployment does not set."""
+        storage, endpoints = self.storage, self.inference.endpoints
+        return {
+            DATA: storage.data.bucket_name,
+            RUNS: storage.runs.bucket_name,
+            MODELS: storage.models.bucket_name,
+            LEDGER: storage.ledger.table_name,
+            "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_pictures else None,
+            "ENDPOINTS": self.stack.to_json_string({task: weak(one.name) for task, one in endpoints.items()}),
+            "FIRST_VERSIONS": json.dumps({task: one.first_version for task, one in endpoints.items()}),
+            "CLIENT_MEMORY_MB": output_of(self.federated, "ClientMemorySize"),
+            "SERVER_MEMORY_MB": output_of(self.federated, "ServerMemorySize"),
+            "MASK_KEEPER": self._keeper,
+            "PUBLISHER_KEY": self.publisher.key_id,
+            "API_ROLLOUTS": "yes" if self.signs_rollouts else "no",
+            "OPERATOR_ACCOUNT": self.stack.account,
+            **self.urls,
+        }
