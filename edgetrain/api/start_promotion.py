@@ -12,7 +12,7 @@ from edgetrain.api.callers import check_operator
 from edgetrain.api.catalogue import Catalogue, checked_task
 from edgetrain.api.http import Request, Response, fresh, parameters, read_body, shown
 from edgetrain.api.release_messages import PromotionEntry, PromotionRequest
-from edgetrain.contracts.promotions import VersionPromotion
+from edgetrain.contracts import VersionPromotion
 from edgetrain.detection.baselines import worse_than_constant
 from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
 from edgetrain.stores.executions import Execution, Executions, fresh_run_id

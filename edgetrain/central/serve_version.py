@@ -1,8 +1,7 @@
 """ServeVersion: the only step of the state machine `Promotion`, which finishes a promotion even if its caller has gone."""
 
 from edgetrain import keys
-from edgetrain.contracts import Manifest
-from edgetrain.contracts.promotions import VersionPromotion
+from edgetrain.contracts import Manifest, VersionPromotion
 from edgetrain.stores.base import ObjectStore, read_record
 from edgetrain.stores.promotions import Begun, Promotions
 

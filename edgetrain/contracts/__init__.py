@@ -96,6 +96,7 @@ from edgetrain.contracts.privacy_uses import (
     Uses,
     VersionPrivacy,
 )
+from edgetrain.contracts.promotions import VersionPromotion
 from edgetrain.contracts.records import (
     ClientBatch,
     ClientEvaluation,
@@ -460,6 +461,7 @@ __all__ = [
     "Uses",
     "VersionFailure",
     "VersionPrivacy",
+    "VersionPromotion",
     "WakeMessage",
     "WriteReportRequest",
     "WriteTrainingReportRequest",

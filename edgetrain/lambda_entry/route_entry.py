@@ -43,7 +43,8 @@ JSON: Final = "application/json"
 
 def endpoints(environment: Mapping[str, str] = os.environ) -> SageMakerEndpoints:
     """Return the endpoints that `ENDPOINTS` names, `{"task": "endpoint"}`; if it is missing, the cold start fails."""
-    return SageMakerEndpoints(client("sagemaker-runtime", ENDPOINT), endpoint_names(environment))
+    names = endpoint_names(environment)
+    return SageMakerEndpoints(client("sagemaker-runtime", ENDPOINT), names)
 
 
 def pictures(environment: Mapping[str, str] = os.environ) -> S3PictureStore | None:

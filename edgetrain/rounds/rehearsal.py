@@ -2,9 +2,10 @@
 
 from typing import Any, Final
 
+from edgetrain import keys
 from edgetrain.contracts import RunRecord
 from edgetrain.contracts.estimates import Rehearsed
-from edgetrain.federated.input_checks import parse_input
+from edgetrain.federated.input_checks import check_resumable, parse_input
 from edgetrain.federated.privacy.accounting import planned_share
 from edgetrain.federated.privacy.budgets import with_run
 from edgetrain.federated.privacy.origins import measured_clients
@@ -12,6 +13,7 @@ from edgetrain.federated.privacy.planning import plan_example_privacy, plan_priv
 from edgetrain.rounds.mask_seeds import check_maskable
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.start_run import new_record
+from edgetrain.stores.base import find_record
 from edgetrain.stores.privacy_budgets import Describe, charged_devices, running_runs
 from edgetrain.stores.trained_tasks import check_trained
 
@@ -27,6 +29,8 @@ def rehearse(stores: RoundStores, describe: Describe, given: dict[str, Any]) -> 
     """
     wanted = parse_input(given)
     check_trained(stores.models, wanted.task)
+    if wanted.run_id and (earlier := find_record(stores.runs, keys.run_record(wanted.run_id), RunRecord)) is not None:
+        check_resumable(f"run {wanted.run_id!r}", earlier.input, wanted.fitted_to(earlier.clients, earlier.defaults))
     run = new_record(stores, "", wanted, wanted.run_id or PLANNED, 0, check_maskable)
     privacy = examples = None
     if run.input.privacy is not None:

@@ -3,7 +3,7 @@
 from functools import partial
 
 from edgetrain.central.serve_version import serve_version
-from edgetrain.contracts.promotions import VersionPromotion
+from edgetrain.contracts import VersionPromotion
 from edgetrain.lambda_entry.route_entry import models
 from edgetrain.lambda_entry.state_entry import serve_state
 from edgetrain.lambda_entry.training_entry import promotions

@@ -19,7 +19,7 @@ from edgetrain.cdk.layers import Layers
 from edgetrain.cdk.nag import acknowledge_resources
 from edgetrain.cdk.state_functions import StateSpec, state_functions
 from edgetrain.cdk.storage import Storage
-from edgetrain.contracts.promotions import VersionPromotion
+from edgetrain.contracts import VersionPromotion
 from edgetrain.deployment.targets import Target
 from stacks.constructs.central_workflow import LOOK
 from stacks.inference import Inference

@@ -39,9 +39,9 @@ FLEET_ROUTES: Final[dict[str, RouteSpec]] = {
             models=LISTS_TASKS,
             ledger=(
                 Rows(actions=("Query", "BatchGetItem"), partitions=(keys.LEDGER_DEVICES,)),
-                Rows(actions=("Query",), partitions=(NAMES, keys.LEDGER_SITES)),
-                Rows(actions=("GetItem",), partitions=(PROGRESS,)),
-                Rows(actions=("PutItem",), partitions=(NAMES, PROGRESS)),
+                Rows(actions=("Query",), partitions=(keys.LEDGER_SITES,)),
+                Rows(actions=("Query", "PutItem"), partitions=(NAMES,)),
+                Rows(actions=("GetItem", "PutItem"), partitions=(PROGRESS,)),
                 *SHOWN,
             ),
         ),

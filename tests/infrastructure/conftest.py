@@ -116,6 +116,7 @@ def settled(tmp_path_factory: pytest.TempPathFactory) -> Assembly:
         aws_target("x86_64"),
         tmp_path_factory.mktemp("assembly-settled"),
         keep_images="never",
+        api_rollouts="no",
         cors_origins="https://app.example, http://localhost:5173",
         alarm_topic_arn="arn:aws:sns:eu-central-1:123456789012:alarms",
         mask_keeper="deploy",

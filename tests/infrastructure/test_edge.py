@@ -9,7 +9,7 @@ from edgetrain import keys
 from edgetrain.api.openapi import document, text_of
 from edgetrain.errors import UsageError
 from stacks.project import PROJECT
-from tests.infrastructure.reading import EDGE, INFERENCE, Assembly, grants, short, text
+from tests.infrastructure.reading import EDGE, INFERENCE, STACKS, Assembly, grants, short, text
 
 #: Route -> its key, its rate limit per second and its burst limit.
 ROUTES = {
@@ -41,6 +41,24 @@ ROUTES = {
     "AddSiteAnswer": ("POST /device/site/answers", 200, 400),
     "RemoveSite": ("POST /device/site/leave", 100, 200),
     "GetOpenapi": ("GET /openapi.json", 10, 20),
+    "GetRunDetails": ("GET /runs/{run}/details", 100, 200),
+    "PlanRun": ("POST /plans", 5, 20),
+    "GetPlanOptions": ("GET /plans/options", 5, 20),
+    "ListModels": ("GET /models", 100, 200),
+    "StartPromotion": ("POST /models/{task}/promotions", 10, 50),
+    "GetPromotion": ("GET /models/{task}/promotions/{id}", 10, 50),
+    "RollOutModel": ("POST /models/{task}/rollout", 10, 50),
+    "RollBackModel": ("POST /models/{task}/rollback", 10, 50),
+    "ListDevices": ("GET /devices", 10, 50),
+    "InviteDevice": ("POST /devices", 10, 50),
+    "SuspendDevice": ("POST /devices/{device}/suspend", 10, 50),
+    "ResumeDevice": ("POST /devices/{device}/resume", 10, 50),
+    "RevokeDevice": ("POST /devices/{device}/revoke", 10, 50),
+    "ListSites": ("GET /sites", 10, 50),
+    "InviteSite": ("POST /sites", 10, 50),
+    "SuspendSite": ("POST /sites/{site}/suspend", 10, 50),
+    "ResumeSite": ("POST /sites/{site}/resume", 10, 50),
+    "RevokeSite": ("POST /sites/{site}/revoke", 10, 50),
 }
 PUBLIC = {"GetOpenapi", "EnrolDevice"}
 #: Suffix of a route that calls the same function as the route for people.
@@ -48,9 +66,24 @@ BY_DEVICE = "ByDevice"
 DEVICES = {"GetDeviceModel", "AddDeviceReport", "AddDeviceFeedback", *(route for route in ROUTES if BY_DEVICE in route)}
 DEVICES |= {"GetSiteWork", "AddSiteAnswer", "RemoveSite"}
 AUTHORISER = "AuthoriseDevice"
-FUNCTIONS = [*(route for route in ROUTES if BY_DEVICE not in route), AUTHORISER]
+#: Route -> its function.
+SERVED_BY = {route: route.removesuffix(BY_DEVICE) for route in ROUTES} | {
+    "GetPlanOptions": "PlanRun",
+    "GetPromotion": "StartPromotion",
+    "RollBackModel": "RollOutModel",
+    **dict.fromkeys(("ListDevices", "ListSites"), "ListFleet"),
+    **dict.fromkeys(("InviteDevice", "InviteSite"), "InviteToFleet"),
+    **{f"{verb}{noun}": "ChangeFleet" for verb in ("Suspend", "Resume", "Revoke") for noun in ("Device", "Site")},
+}
+FUNCTIONS = [*dict.fromkeys(SERVED_BY.values()), AUTHORISER, "ServeVersion"]
+#: Function -> the scope with which machine users reach its routes, besides that of people.
+OWN_SCOPES = {
+    **dict.fromkeys(("ListFeedback", "GetFeedback", "ReviewFeedback"), "review"),
+    **dict.fromkeys(("ListRuns", "GetRun", "GetRunDetails", "LaunchRun", "StopRun", "PlanRun"), "runs"),
+    **dict.fromkeys(("ListModels", "ListModelVersions", "StartPromotion", "RollOutModel"), "release"),
+    **dict.fromkeys(("ListFleet", "ChangeFleet", "InviteToFleet"), "fleet"),
+}
 FEEDBACK = {"SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"}
-REVIEWING = {"ListFeedback", "GetFeedback", "ReviewFeedback"}
 CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdate"}
 MANIFEST = "models/*/manifest.json"
 LABELS = ("models/*/detector.json", "models/*/task.json", "models/*/served.json")
@@ -69,7 +102,31 @@ COUNTS_UPDATES = {
     *(f"dynamodb:{action} ${{LedgerTable.Arn}} TICKETS#*" for action in ("GetItem", "PutItem")),
     "dynamodb:PutItem ${LedgerTable.Arn} SPENT#*",
 }
-#: Route -> the purpose of its role, except for log and traces. Listing a prefix finds the newest version, and distinguishes missing keys.
+RUN, SERVED = "runs/*/run.json", "models/*/served.json"
+INDEX = ("datasets/*/current.json", "datasets/*/index.json")
+PUBLISHER = "${PublisherKey.Arn}"
+ENDPOINT_ARNS = [f"${{{task}ServerlessEndpoint}}" for task in ("Objects", "Detection")]
+CONFIGS = "arn:${AWS::Partition}:sagemaker:${AWS::Region}:${AWS::AccountId}:endpoint-config/*"
+
+
+def reads(bucket: str, *patterns: str) -> set[str]:
+    """Return the grants to read these keys, and to learn that one is missing."""
+    arn = f"${{{bucket}Bucket.Arn}}"
+    return {grant for key in patterns for grant in (f"s3:GetObject {arn}/{key}", f"s3:ListBucket {arn} {key}")}
+
+
+def rows(actions: str, *partitions: str) -> set[str]:
+    return {
+        f"dynamodb:{action} ${{LedgerTable.Arn}} {partition}" for action in actions.split() for partition in partitions
+    }
+
+
+SHOWS_FLEET = {
+    "s3:ListBucket ${ModelsBucket.Arn} programs/*",
+    *rows("Query", "DEVICE-REPORTS", "SITE-WORK#*"),
+    *rows("BatchGetItem", "CHECK-INS#*"),
+}
+#: Function -> the purpose of its role, except for log and traces. Listing a prefix finds the newest version, and tells missing keys.
 GRANTS = {
     "DetectObjects": {
         "s3:PutObject ${DataBucket.Arn}/incoming/*",
@@ -87,6 +144,7 @@ GRANTS = {
     "GetFeedback": {"s3:GetObject ${DataBucket.Arn}/feedback/*", "dynamodb:GetItem ${LedgerTable.Arn} FEEDBACK#*"},
     "ReviewFeedback": {f"dynamodb:{action} ${{LedgerTable.Arn}} FEEDBACK#*" for action in ("GetItem", "PutItem")},
     "ListRuns": {
+        *reads("Runs", RUN, *ROUND[-2:]),
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} RUNS" for action in ("GetItem", "Query")),
         f"states:DescribeExecution {EXECUTIONS}",
     },
@@ -96,6 +154,8 @@ GRANTS = {
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
         "dynamodb:BatchGetItem ${LedgerTable.Arn} RUN#*#CLIENT#*",
         "dynamodb:Query ${LedgerTable.Arn} TICKETS#*",
+        *rows("GetItem", "OPEN#*"),
+        *rows("BatchGetItem", "SITE-WORK#*"),
         f"states:DescribeExecution {EXECUTIONS}",
     },
     "LaunchRun": {
@@ -144,11 +204,7 @@ GRANTS = {
     "AddHeartbeat": {*ANSWERS, *(f"dynamodb:GetItem ${{LedgerTable.Arn}} {rows}" for rows in ("OPEN#*", "TICKETS#*"))},
     # It signs URLs for uploads, but cannot make an update count in a sealed round.
     "AddUpdate": COUNTS_UPDATES,
-    "EnrolDevice": {
-        f"dynamodb:{action} ${{LedgerTable.Arn}} {rows}"
-        for action in ("GetItem", "PutItem")
-        for rows in ("ENROLMENTS", "DEVICES", "SITES")
-    },
+    "EnrolDevice": rows("GetItem PutItem", "ENROLMENTS", "DEVICES", "SITES") | rows("PutItem", "DEVICE-NAMES"),
     "GetDeviceModel": {
         "s3:GetObject ${ModelsBucket.Arn}/models/*",
         "s3:ListBucket ${ModelsBucket.Arn} models/*",
@@ -189,6 +245,69 @@ GRANTS = {
     },
     AUTHORISER: {"dynamodb:GetItem ${LedgerTable.Arn} DEVICES"},
     "GetOpenapi": set(),
+    "GetRunDetails": {
+        *reads("Runs", RUN, *ROUND, "runs/*/reports/*.html"),
+        "s3:GetObject ${ModelsBucket.Arn}/programs/*/task.json",
+        *rows("GetItem", "RUNS"),
+    },
+    # It writes nothing, reads no example, and cannot ask the mask keeper.
+    "PlanRun": {
+        *reads("Data", *INDEX),
+        *reads("Models", "programs/*", "strategies/*", MANIFEST, "models/*/task.json", "models/*/weights.safetensors"),
+        *reads("Runs", RUN, *ROUND),
+        *rows("GetItem Query", "RUNS", "SITES"),
+        *rows("GetItem", "PRIVACY"),
+        *rows("Query", "CHECK-INS#*"),
+        f"states:DescribeExecution {EXECUTIONS}",
+    },
+    "ListModels": {
+        *reads("Models", MANIFEST, SERVED),
+        "s3:ListBucket ${ModelsBucket.Arn} models/*",
+        *rows("GetItem", "ROLLOUTS"),
+        *(f"sagemaker:DescribeEndpoint {arn}" for arn in ENDPOINT_ARNS),
+    },
+    "StartPromotion": {
+        *reads("Models", MANIFEST, SERVED),
+        "states:StartExecution ${PromotionMachine}",
+        f"states:DescribeExecution {EXECUTIONS.replace('StateMachineName', 'PromotionMachine.Name')}",
+    },
+    "ServeVersion": {
+        *reads("Models", MANIFEST, SERVED),
+        *(f"s3:{action}Object ${{ModelsBucket.Arn}}/{SERVED}" for action in ("Put", "Delete")),
+        *(
+            f"sagemaker:{action}Endpoint {arn}"
+            for action in ("Describe", "Update")
+            for arn in (*ENDPOINT_ARNS, CONFIGS)
+        ),
+        *(f"sagemaker:{action}EndpointConfig {CONFIGS}" for action in ("Describe", "Create", "Delete")),
+        "sagemaker:ListEndpointConfigs *",
+    },
+    # It signs, and writes nothing of a version but its signature.
+    "RollOutModel": {
+        *reads("Models", "models/*"),
+        "s3:PutObject ${ModelsBucket.Arn}/models/*/manifest.sig",
+        *rows("GetItem PutItem", "ROLLOUTS"),
+        *rows("Query", "DEVICES"),
+        *(f"kms:{action} {PUBLISHER}" for action in ("GetPublicKey", "Sign")),
+    },
+    "ListFleet": {
+        *SHOWS_FLEET,
+        *rows("Query BatchGetItem", "DEVICES"),
+        *rows("Query", "SITES"),
+        *rows("Query PutItem", "DEVICE-NAMES"),
+        *rows("GetItem PutItem", "DEVICE-NAMES-PROGRESS"),
+    },
+    "ChangeFleet": SHOWS_FLEET | rows("GetItem PutItem", "DEVICES", "SITES", "CHECK-INS#*"),
+    # It cannot read a code, change a device, or sign.
+    "InviteToFleet": {
+        *reads("Data", *INDEX),
+        *reads("Models", "programs/*/current.json", "programs/*/task.json"),
+        *rows("PutItem", "ENROLMENTS"),
+        *rows("GetItem", "SITES", "DEVICE-NAMES-PROGRESS"),
+        *rows("Query BatchGetItem", "DEVICES"),
+        *rows("Query", "DEVICE-NAMES"),
+        f"kms:GetPublicKey {PUBLISHER}",
+    },
 }
 
 
@@ -215,7 +334,7 @@ def test_a_function_may_do_what_its_route_does_and_nothing_else(aws: Assembly, r
 def test_every_function_has_a_role_of_its_own(aws: Assembly) -> None:
     roles = {name: text(function["Role"]) for name, function in properties(aws, "Lambda::Function").items()}
     assert roles == {f"{route}Function": f"${{{route}FunctionRole.Arn}}" for route in FUNCTIONS}
-    assert set(properties(aws, "IAM::Role")) == {f"{route}FunctionRole" for route in FUNCTIONS}
+    assert set(properties(aws, "IAM::Role")) == {"PromotionRole", *(f"{route}FunctionRole" for route in FUNCTIONS)}
 
 
 def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) -> None:
@@ -227,7 +346,7 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
         declared = routes[f"Http{route}Route"]
         assert text(declared["Target"]) == f"integrations/${{Http{route}RouteIntegration}}"
         integration = integrations[f"Http{route}RouteIntegration"]
-        assert text(integration["IntegrationUri"]) == f"${{{route.removesuffix(BY_DEVICE)}Function.Arn}}"
+        assert text(integration["IntegrationUri"]) == f"${{{SERVED_BY[route]}Function.Arn}}"
         assert (integration["IntegrationType"], integration["PayloadFormatVersion"]) == ("AWS_PROXY", "2.0")
         assert integration["TimeoutInMillis"] == 29_000
         if route in PUBLIC:
@@ -240,7 +359,7 @@ def test_each_route_calls_its_function_for_tokens_with_a_scope(aws: Assembly) ->
             assert declared["AuthorizationType"] == "JWT"
             assert text(declared["AuthorizerId"]) == "${HttpApiSignIn}"
             scopes = ["contribute"] if route in CONTRIBUTING else ["detect"]
-            scopes += ["review"] if route in REVIEWING else []
+            scopes += [OWN_SCOPES[SERVED_BY[route]]] if SERVED_BY[route] in OWN_SCOPES else []
             assert declared["AuthorizationScopes"] == [f"edgetrain/{scope}" for scope in (*scopes, "admin")]
 
 
@@ -251,7 +370,7 @@ def test_a_function_may_only_be_invoked_by_its_route(aws: Assembly) -> None:
         (text(permission["FunctionName"]), text(permission["SourceArn"])) for permission in permissions.values()
     } == {
         *(
-            (f"${{{route.removesuffix(BY_DEVICE)}Function.Arn}}", f"{api}/*/*{key.partition(' ')[2]}")
+            (f"${{{SERVED_BY[route]}Function.Arn}}", f"{api}/*/*{key.partition(' ')[2]}")
             for route, (key, _, _) in ROUTES.items()
         ),
         (f"${{{AUTHORISER}Function.Arn}}", f"{api}/authorizers/${{HttpApiDevice}}"),
@@ -337,6 +456,19 @@ def test_without_picture_storage_no_function_can_store_any(settled: Assembly) ->
     }
 
 
+def test_a_deployment_may_keep_every_function_from_signing(aws: Assembly, settled: Assembly) -> None:
+    def signing(assembly: Assembly) -> set[str]:
+        roles = (pair for stack in STACKS for pair in assembly.resources(stack, "AWS::IAM::Role").items())
+        return {name for name, role in roles if "kms:Sign" in json.dumps(role)}
+
+    assert (signing(aws), signing(settled)) == ({"RollOutModelFunctionRole"}, set())
+    assert grants(settled.resources(EDGE, "AWS::IAM::Role")["RollOutModelFunctionRole"]) == expected(
+        "RollOutModel", set()
+    )
+    for name in ("RollOutModelFunction", "ListModelsFunction"):
+        assert properties(settled, "Lambda::Function")[name]["Environment"]["Variables"]["API_ROLLOUTS"] == "no"
+
+
 def test_another_kind_of_endpoint_may_take_the_place_of_this_one(aws: Assembly) -> None:
     """An export that the API uses could not be changed in the meantime."""
     outputs = aws.template(INFERENCE)["Outputs"].values()
@@ -362,6 +494,7 @@ def test_the_outputs_name_what_a_client_needs(aws: Assembly) -> None:
     ("context", "sentence"),
     [
         ({"keep_images": "week"}, "keep_images is 'week': expected one of day, never"),
+        ({"api_rollouts": "false"}, "api_rollouts is 'false': expected yes or no"),
         ({"cors_origins": "*"}, r"cors_origins names \*: expected origins like"),
         ({"cors_origins": "https://a.example,https://b.example/"}, "cors_origins names https://b.example/: expected"),
         ({"cors_origins": "http://app.example"}, "cors_origins names http://app.example: expected"),

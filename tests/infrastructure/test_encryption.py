@@ -24,6 +24,8 @@ from tests.infrastructure.reading import (
     text,
 )
 
+#: The actions with the key that signs for devices (test_edge.py).
+OF_THE_PUBLISHER = {"kms:GetPublicKey", "kms:Sign"}
 KEY = "${EncryptionKey.Arn}"
 BUCKETS = ("DataBucket", "RunsBucket", "ModelsBucket")
 #: S3's actions -> the actions on the key that S3 needs on behalf of the caller.
@@ -92,7 +94,7 @@ def test_a_role_may_use_the_key_for_what_it_may_do_with_objects(own: Assembly, s
         needed, granted = set(), set()
         for statement in statements(role):
             for action in listed(statement["Action"]):
-                if action.startswith("kms:"):
+                if action.startswith("kms:") and action not in OF_THE_PUBLISHER:
                     assert text(statement["Resource"]) == KEY
                     assert (
                         text(statement["Condition"]["StringEquals"]["kms:ViaService"])
@@ -137,9 +139,8 @@ def test_without_it_there_is_no_customer_managed_key_and_no_grant_on_one(aws: As
         # The key that signs for devices encrypts nothing.
         keys = {name for name, resource in template["Resources"].items() if resource["Type"] == "AWS::KMS::Key"}
         assert set(map(short, keys)) == ({"PublisherKey"} if stack == STORAGE else set())
-        assert "kms:" not in json.dumps(
-            [resource for name, resource in template["Resources"].items() if name not in keys]
-        )
+        others = json.dumps([resource for name, resource in template["Resources"].items() if name not in keys])
+        assert set(re.findall(r"kms:[\w*]*", others)) == (OF_THE_PUBLISHER if stack == EDGE else set())
 
 
 def test_another_encryption_is_refused(tmp_path_factory: pytest.TempPathFactory) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.contracts import SiteStep, WakeMessage
-from tests.infrastructure.reading import CENTRAL, EDGE, SITE, Assembly, short, states
+from tests.infrastructure.reading import CENTRAL, EDGE, FEDERATED, SITE, Assembly, short, states
 
 FOLDER = Path(__file__).parents[1] / "events"
 EVENTS = sorted(FOLDER.glob("*.json"))
@@ -16,7 +16,7 @@ ROUTES = sorted((FOLDER / "routes").glob("*.json"))
 @pytest.mark.parametrize("path", EVENTS, ids=lambda path: path.stem)
 def test_an_event_has_the_fields_of_its_states_payload(aws: Assembly, path: Path) -> None:
     state = path.stem.title().replace("_", "")
-    machines = dict(states(aws.definition())) | dict(states(aws.definition(CENTRAL)))
+    machines = {name: one for stack in (FEDERATED, CENTRAL, EDGE) for name, one in states(aws.definition(stack))}
     payload = machines[state]["Parameters"]["Payload"]
     assert {field.removesuffix(".$") for field in payload} == set(json.loads(path.read_text()))
 

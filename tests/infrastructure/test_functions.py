@@ -47,6 +47,7 @@ LEDGER = {"DATA_BUCKET": "${DataBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 ROUNDS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 MACHINE = {"STATE_MACHINE_ARN": "${StateMachineArn}"}
 WATCHING = {"LEDGER_TABLE": "${LedgerTable}", **MACHINE}
+FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 #: Route -> whether it reads pictures, and its variables in addition to its name and log level.
 ROUTES = {
     "DetectObjects": (
@@ -57,7 +58,7 @@ ROUTES = {
     "ListFeedback": (False, LEDGER),
     "GetFeedback": (False, LEDGER),
     "ReviewFeedback": (False, LEDGER),
-    "ListRuns": (False, WATCHING),
+    "ListRuns": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
     "GetRun": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
     "LaunchRun": (False, {"RUNS_BUCKET": "${RunsBucket}", "MODELS_BUCKET": "${ModelsBucket}", **WATCHING}),
     "StopRun": (False, WATCHING),
@@ -81,22 +82,50 @@ ROUTES = {
     "RemoveSite": (False, LEDGER),
     "AuthoriseDevice": (False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
     "GetOpenapi": (False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
+    "GetRunDetails": (False, ROUNDS | LEDGER),
+    "PlanRun": (
+        False,
+        {**ROUNDS, **LEDGER, "CLIENT_MEMORY_MB": "${ClientMemorySize}", "SERVER_MEMORY_MB": "${ServerMemorySize}"},
+    ),
+    "ListModels": (
+        False,
+        {**FLEET, "ENDPOINTS": SERVED, "FIRST_VERSIONS": '{"objects": 1, "detection": null}', "API_ROLLOUTS": "yes"},
+    ),
+    "StartPromotion": (
+        False,
+        {"MODELS_BUCKET": "${ModelsBucket}", "ENDPOINTS": SERVED, "STATE_MACHINE_ARN": "${PromotionMachine}"},
+    ),
+    "RollOutModel": (False, {**FLEET, "PUBLISHER_KEY": "${PublisherKey}", "API_ROLLOUTS": "yes"}),
+    "ListFleet": (False, FLEET),
+    "ChangeFleet": (False, FLEET),
+    "InviteToFleet": (
+        False,
+        {
+            **ROUNDS,
+            **LEDGER,
+            "PUBLISHER_KEY": "${PublisherKey}",
+            "OPERATOR_ACCOUNT": "${AWS::AccountId}",
+            "API_URL": "https://${HttpApi}.execute-api.${AWS::Region}.amazonaws.com/api",
+        },
+    ),
 }
 PLAIN = ["${LayersCode}", "${LayersDependencies}"]
 WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersRuntime}"]
 WITH_PICTURES = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}"]
 WITH_SIGNATURES = ["${LayersCode}", "${LayersDependencies}", "${LayersSignatures}"]
 WITH_ACCOUNTING = ["${LayersAccounting}", "${LayersCode}", "${LayersDependencies}"]
-CHECKS_SIGNATURES = {"EnrolDevice", "AuthoriseDevice"}
+CHECKS_SIGNATURES = {"EnrolDevice", "AuthoriseDevice", "RollOutModel", "InviteToFleet"}
+#: The functions of the stack Edge: those of routes, and that of the state machine `Promotion`.
+OF_EDGE = [*ROUTES, "ServeVersion"]
 
 
 def test_one_state_or_route_one_folder_one_function(aws: Assembly) -> None:
-    for stack, named in ((FEDERATED, FUNCTIONS), (CENTRAL, CENTRAL_FUNCTIONS), (EDGE, ROUTES)):
+    for stack, named in ((FEDERATED, FUNCTIONS), (CENTRAL, CENTRAL_FUNCTIONS), (EDGE, OF_EDGE)):
         assert set(aws.resources(stack, "AWS::Lambda::Function")) == {f"{name}Function" for name in named}
     folders = {path.parent.name for path in (PROJECT / "lambdas").glob("*/handler.py")}
     optional = ("keep_masks", "expire_updates")  # see test_mask_keeper.py and test_construct.py
     of_sites = ("site_wake", "site_courier", "site_train")  # see test_site.py
-    assert folders == {*optional, *of_sites, *(folder_of(name) for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *ROUTES])}
+    assert folders == {*optional, *of_sites, *(folder_of(name) for name in [*FUNCTIONS, *CENTRAL_FUNCTIONS, *OF_EDGE])}
 
 
 @pytest.mark.parametrize("route", ROUTES)
@@ -106,6 +135,7 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
     # The function answers before API Gateway gives up, and after its own requests have timed out.
     assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
     plain = WITH_SIGNATURES if route in CHECKS_SIGNATURES else PLAIN
+    plain = sorted({*WITH_ACCOUNTING, *WITH_RUNTIME}) if route == "PlanRun" else plain
     assert sorted(map(text, properties["Layers"])) == (WITH_PICTURES if reads_pictures else plain)
     assert properties["Handler"] == "handler.handler"
     assert properties["TracingConfig"] == {"Mode": "Active"}
@@ -174,7 +204,7 @@ def test_a_report_counts_with_the_memory_that_is_deployed(aws: Assembly) -> None
 def test_logs_end_after_a_month_and_go_with_the_stack(aws: Assembly) -> None:
     groups, edge = (aws.resources(stack, "AWS::Logs::LogGroup") for stack in (FEDERATED, EDGE))
     assert set(groups) == {*(f"{state}FunctionLogs" for state in FUNCTIONS), "TrainingLogs"}
-    assert set(edge) == {*(f"{route}FunctionLogs" for route in ROUTES), "HttpAccessLogs"}
+    assert set(edge) == {*(f"{route}FunctionLogs" for route in OF_EDGE), "HttpAccessLogs", "PromotionLogs"}
     named = {}
     for name, group in (groups | edge).items():
         assert group["Properties"]["RetentionInDays"] == 30
@@ -182,7 +212,7 @@ def test_logs_end_after_a_month_and_go_with_the_stack(aws: Assembly) -> None:
         if len(group["Properties"]) > 1:
             named[name] = str(group["Properties"]["LogGroupName"])
     # Log groups of services, which share one entry in the region's resource policy.
-    assert named.keys() == {"TrainingLogs", "HttpAccessLogs"}
+    assert named.keys() == {"TrainingLogs", "HttpAccessLogs", "PromotionLogs"}
     assert all("/aws/vendedlogs/" in name for name in named.values())
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from edgetrain.contracts.feedback import REVIEWERS
 from edgetrain.contracts.run_input import ADMINS
-from edgetrain.contracts.scopes import SCOPES
+from edgetrain.contracts.scopes import OPERATORS, SCOPES
 from edgetrain.errors import UsageError
 from stacks.identity import IdentityStack, checked_domain, chosen_domain_prefix
 from tests.infrastructure.reading import EDGE, IDENTITY, Assembly, text
@@ -48,14 +48,14 @@ def test_passwords_are_strong_and_a_second_factor_is_optional(aws: Assembly) -> 
 def test_scopes(aws: Assembly) -> None:
     properties = one(aws, IDENTITY, "AWS::Cognito::UserPoolResourceServer")["Properties"]
     assert properties["Identifier"] == "edgetrain"
-    assert {"detect", "contribute", "review", "admin"} == SCOPES.keys()
+    assert {"detect", "contribute", "review", "runs", "release", "fleet", "admin"} == SCOPES.keys()
     assert [scope["ScopeName"] for scope in properties["Scopes"]] == list(SCOPES)
 
 
-def test_there_are_groups_of_reviewers_and_admins(aws: Assembly) -> None:
+def test_there_are_groups_of_reviewers_admins_and_operators(aws: Assembly) -> None:
     """The API compares these names with those in a token (edgetrain/api/callers.py and admins.py)."""
     groups = [resource["Properties"] for resource in aws.resources(IDENTITY, "AWS::Cognito::UserPoolGroup").values()]
-    assert {group["GroupName"] for group in groups} == {REVIEWERS, ADMINS}
+    assert {group["GroupName"] for group in groups} == {REVIEWERS, ADMINS, OPERATORS}
     assert not [group for group in groups if "RoleArn" in group]
 
 

@@ -56,10 +56,13 @@ PACKAGES_OF = {
     "site_train": ("numpy", "safetensors", "ai_edge_litert", "cryptography"),
     "write_training_report": ("numpy",),
     "reserve_privacy": ("numpy",),
+    "start_promotion": ("numpy",),
     "keep_masks": ("numpy", "safetensors", "cryptography"),
-    **dict.fromkeys(("train_client", "evaluate_model", "score_model"), ("numpy", "safetensors", "ai_edge_litert")),
+    **dict.fromkeys(
+        ("train_client", "evaluate_model", "score_model", "plan_run"), ("numpy", "safetensors", "ai_edge_litert")
+    ),
     **dict.fromkeys(("detect_objects", "send_feedback", "add_device_feedback"), ("numpy", "PIL")),
-    **dict.fromkeys(("enrol_device", "authorise_device"), ("cryptography",)),
+    **dict.fromkeys(("enrol_device", "authorise_device", "roll_out_model", "invite_to_fleet"), ("cryptography",)),
 }
 #: Processes pictures with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF.
 PICTURES = """
@@ -169,12 +172,13 @@ def test_no_file_is_in_two_layers_of_a_function(archives: LayerArchives, pillow:
 
 def test_the_layers_fit_with_room_to_spare(archives: LayerArchives) -> None:
     extra = {name: unpacked_bytes(getattr(archives, name)) for name in EXTRAS}
-    accounting = extra.pop("accounting")  # SciPy: these functions have no other extra layer
+    accounting = extra.pop("accounting")  # SciPy: these functions have at most the runtime with it
     del extra["site"]
     assert sum(unpacked_bytes(getattr(archives, name)) for name in OF_A_SITE) < limits.LAMBDA_UNPACKED_BYTES * 2 // 3
     of_all = unpacked_bytes(archives.dependencies) + unpacked_bytes(archives.code)
     assert of_all + sum(extra.values()) < limits.LAMBDA_UNPACKED_BYTES // 2
     assert of_all + accounting < limits.LAMBDA_UNPACKED_BYTES * 4 // 5
+    assert of_all + accounting + extra["runtime"] < limits.LAMBDA_UNPACKED_BYTES * 9 // 10
     largest = (archives.dependencies, archives.code, archives.accounting)
     without_bytecode = sum(
         size for archive in largest for name, size in sizes(archive).items() if "__pycache__" not in name
@@ -221,6 +225,10 @@ def importer(opt: Path, runtime: Path) -> Iterator[subprocess.Popen[str]]:
         "PICTURES_BUCKET": "x",
         "CLIENT_ROLE_ARN": "x",
         "DEVICE_AUDIENCE": "x",
+        "PUBLISHER_KEY": "x",
+        "OPERATOR_ACCOUNT": "x",
+        "API_URL": "x",
+        "API_ROLLOUTS": "yes",
         "STATE_MACHINE_ARN": "x",
         "NOISE_ROLE_ARN": "x",
         "KEEPER_TABLE": "x",

@@ -66,6 +66,7 @@ KINDS = {
         "AWS::Logs::LogGroup",
         "AWS::S3::Bucket",
         "AWS::S3::BucketPolicy",
+        "AWS::StepFunctions::StateMachine",
     },
     OBSERVABILITY: {"AWS::CloudWatch::Alarm", "AWS::CloudWatch::Dashboard"},
 }

@@ -15,6 +15,7 @@ from edgetrain import contracts
 from edgetrain.contracts import Contract
 from edgetrain.federated.input_checks import parse_input
 from edgetrain.rounds.fail_run import fail_run
+from tests.unit.api.handlers import FOLDERS
 from tests.unit.fakes.stores import memory_stores
 
 ROOT = Path(__file__).parents[2]
@@ -37,7 +38,7 @@ def test_every_function_has_its_event() -> None:
     """
     routes = {path.stem for path in (ROOT / "tests" / "events").glob("*/*.json")}
     assert not routes & set(EVENTS)
-    assert sorted({*EVENTS, *routes}) == sorted(path.parent.name for path in (ROOT / "lambdas").glob("*/handler.py"))
+    assert sorted({*EVENTS, *routes}) == sorted(FOLDERS)
 
 
 @pytest.mark.parametrize("state", EVENTS)

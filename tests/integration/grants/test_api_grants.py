@@ -7,8 +7,6 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
@@ -16,19 +14,19 @@ from unittest.mock import patch
 import pytest
 import requests
 
-from edgetrain import Deployment, limits
+from edgetrain import Deployment, keys, limits
 from edgetrain.api.get_site_work import FRESH_SECONDS
-from edgetrain.contracts import DeviceReport, Manifest, SiteAnswer, SiteResult, VersionFailure
+from edgetrain.contracts import DeviceReport, SiteAnswer, SiteResult, VersionFailure
+from edgetrain.contracts.scopes import written
 from edgetrain.datasets.scenes import draw_scene
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.enrolling import enrolled
 from edgetrain.device.http import UrllibHttp
 from edgetrain.device.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused
-from edgetrain.sdk.models import find_model
 from edgetrain.sdk.publisher import connect_publisher
 from edgetrain.sdk.reporter import SILENT
-from edgetrain.stores.rollouts import Rollouts
+from edgetrain.stores.executions import StepFunctionsExecutions
 from edgetrain.support.p256 import new_key
 from localcloud.iam.composed import read_observations
 from localcloud.tests.waiting import LONG_PAUSE, eventually
@@ -36,7 +34,7 @@ from tests.deployed_devices import bring_update, enrolled_device, next_ticket, r
 from tests.integration.federation.conftest import TASK as DIGITS
 from tests.integration.federation.conftest import Player
 from tests.integration.grants.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed, short
-from tests.session_cloud import DeployedApi, folder_of, say
+from tests.session_cloud import DeployedApi, folder_of, say, throttled_function
 from tests.unit.fakes.contributions import offer_of, update_of
 
 SAMPLE: Final = 6
@@ -52,20 +50,22 @@ class Refused(Exception):
 
 @dataclass
 class Callers:
-    """All clients of the API: a user with a picture, a reviewer, a device, a site, and a browser that trains."""
+    """All clients of the API: a user with a picture, a reviewer, an operator, a device, a site, and a browser that trains."""
 
     api: DeployedApi
     folder: Path
-    version: Manifest
     contributor: dict[str, str]
     reviewer: dict[str, str]
+    operator: dict[str, str]
 
     def first_refused(self, number: int) -> str | None:
         """Call each route, and return the function of the first one that fails, or None. `number` generates new pictures."""
         try:
             self._ask_as_people(number)
+            self._ask_about_models()
             self._ask_in_a_round(self._ask_as_device(number), number)
             self._ask_as_site(number)
+            self._ask_about_the_fleet(number)
         except Refused as refused:
             self._stop_runs()
             return str(refused)
@@ -94,11 +94,34 @@ class Callers:
         for file in self._ask("DownloadModel", "GET", f"/models/{TASK}/1/download").json()["files"]:
             self._fetch("DownloadModel", file["url"])
 
+    def _ask_about_models(self) -> None:
+        """An operator rolls out a version that is not signed yet, and starts a promotion, which is stopped before it changes anything."""
+        cloud = self.api.cloud
+        signature = keys.model_file(TASK, 1, keys.SIGNATURE_FILE)
+        cloud.connection.client("s3").delete_object(Bucket=self.api.outputs.models_bucket, Key=signature)
+        self._ask("RollOutModel", "POST", f"/models/{TASK}/rollout", json={"version": 1}, headers=self.operator)
+        self._ask("ListModels", "GET", "/models", headers=self.operator)
+        states, path = cloud.connection.client("stepfunctions"), f"/models/{TASK}/promotions"
+        with throttled_function(self.api, "ServeVersion"):
+            name = self._ask("StartPromotion", "POST", path, json={"version": 1}, headers=self.operator).json()["id"]
+            machines = (one["stateMachineArn"] for one in states.list_state_machines()["stateMachines"])
+            executions = StepFunctionsExecutions(states, next(arn for arn in machines if "Promotion" in arn))
+            executions.stop(executions.named(name).arn, "the test is over")
+        self._ask("StartPromotion", "GET", f"{path}/{name}", headers=self.operator)
+
+    def _ask_about_the_fleet(self, number: int) -> None:
+        name, how = f"granted-{number}", {"headers": self.operator}
+        (device,) = self._ask("ListFleet", "GET", f"/devices?prefix={name}&limit=1", **how).json()["devices"]
+        assert (device["name"], device["software"], len(device["training"])) == (name, "test", 1)
+        self._ask("ListFleet", "GET", f"/sites?prefix=granted-site-{number}", **how)
+        if self.api.request("POST", "/devices", json={"name": name}, **how).status_code != 409:
+            raise Refused("InviteToFleet")
+        self._ask("InviteToFleet", "POST", "/sites", json={"name": name, "tasks": [DIGITS], "account": None}, **how)
+        self._ask("ChangeFleet", "POST", f"/devices/{device['device']}/resume", **how)
+        self._ask("ChangeFleet", "POST", f"/devices/{device['device']}/revoke", json={"confirm": name}, **how)
+
     def _ask_as_device(self, number: int) -> DeviceApi:
-        publisher, fleet = connect_publisher(self.api.cloud.connection)
-        models = self.api.cloud.federation.models
-        Rollouts(fleet, models, publisher, partial(datetime.now, UTC)).roll_out(self.version, 100)
-        standing = fleet.rollout(TASK)
+        standing = connect_publisher(self.api.cloud.connection)[1].rollout(TASK)
         assert standing is not None
         with refusal_of("EnrolDevice"):
             device = enrolled_device(self.api.cloud, f"granted-{number}", self.folder / str(number))
@@ -122,6 +145,8 @@ class Callers:
         """An administrator starts, follows and stops a run. Meanwhile, a browser joins, and a device sends an update."""
         run_id = f"granted-{number}"
         given = {"task": DIGITS, "run_id": run_id, "rounds": 1, "cohort": {"lambda": 1, "device": 2}}
+        assert self._ask("PlanRun", "POST", "/plans", json=given, headers=self.operator).json()["estimate"]
+        self._ask("PlanRun", "GET", "/plans/options", headers=self.operator)
         self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)
         self._ask("ListTasks", "GET", "/tasks", headers=self.contributor)
         browser = f"/tasks/next?task={DIGITS}&browser={number:016d}&examples=10"
@@ -131,7 +156,9 @@ class Callers:
             spec = read_files(device, ticket)
         self._ask("LaunchRun", "POST", "/runs", json=given, headers=self.reviewer)
         self._ask("ListRuns", "GET", "/runs", headers=self.reviewer)
-        self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer)
+        live = self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
+        assert live["waiting"]["places"] == 2
+        self._ask("GetRunDetails", "GET", f"/runs/{run_id}/details", headers=self.operator)
         with refusal_of("AddHeartbeat"):
             device.heartbeat(ticket)
         with refusal_of("AddUpdate"):
@@ -199,12 +226,13 @@ def asked_anew(callers: Callers, function: str, number: int) -> str | None:
 
 @pytest.fixture(scope="module")
 def callers(api: DeployedApi, tmp_path_factory: pytest.TempPathFactory) -> Callers:
-    def token(scope: str) -> dict[str, str]:
-        return {"Authorization": f"Bearer {api.token_of(api.new_client(f'edgetrain/{scope}'))}"}
+    def token(*scopes: str) -> dict[str, str]:
+        return {"Authorization": f"Bearer {api.token_of(api.new_client(*map(written, scopes)))}"}
 
-    version = find_model(api.cloud.federation, TASK, 1)
     Player.with_program(api.cloud).data(clients=2, seed=1)
-    return Callers(api, tmp_path_factory.mktemp("devices"), version, token("contribute"), token("admin"))
+    return Callers(
+        api, tmp_path_factory.mktemp("devices"), token("contribute"), token("admin"), token("runs", "release", "fleet")
+    )
 
 
 @pytest.fixture(scope="module")
@@ -220,7 +248,9 @@ def needed_ones(callers: Callers) -> list[Statement]:
 def of_the_api(statement: Statement) -> bool:
     """Return whether the API's own code needs the statement in normal operation."""
     asked_for = not is_by_a_service(statement) and not set(statement.actions) <= KNOWN
-    return statement.role.startswith("EdgetrainEdge") and asked_for
+    # The state machine `Promotion` has the steps of a central training's promotion (tests/integration/serving).
+    of_a_route = short(statement.role) not in ("ServeVersionFunctionRole", "PromotionRole")
+    return statement.role.startswith("EdgetrainEdge") and of_a_route and asked_for
 
 
 def test_what_no_request_needs_is_known(callers: Callers, needed_ones: list[Statement]) -> None:

@@ -4,6 +4,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import PromotionFailed
+from localcloud.tests.waiting import LONG_PAUSE, eventually
 from tests.integration.cli.conftest import Shell
 from tests.integration.serving.conftest import under_load
 
@@ -83,3 +84,20 @@ def test_the_command(cloud, api):
     status = cloud.connection.client("sagemaker").describe_endpoint(EndpointName=result["endpoint"])
     assert status["EndpointStatus"] == "InService"
     assert "-v1-" in status["EndpointConfigName"]
+
+
+def test_the_route(api):
+    """Its state machine finishes the promotion with the deployed role."""
+    operator = {"Authorization": f"Bearer {api.token_of(api.new_client('edgetrain/release'))}"}
+    sagemaker, endpoint = api.cloud.connection.client("sagemaker"), api.outputs.endpoints["objects"]
+    before = sagemaker.describe_endpoint(EndpointName=endpoint)["EndpointConfigName"]
+    name = api.request("POST", "/models/objects/promotions", json={"version": 1}, headers=operator).json()["id"]
+
+    def state():
+        return api.request("GET", f"/models/objects/promotions/{name}", headers=operator).json()
+
+    eventually(lambda: state()["status"] != "RUNNING", "the promotion ends", pause=LONG_PAUSE)
+    assert (state()["status"], state()["error"]) == ("SUCCEEDED", None)
+    assert sagemaker.describe_endpoint(EndpointName=endpoint)["EndpointConfigName"] != before
+    models = {model["task"]: model for model in api.request("GET", "/models", headers=operator).json()["models"]}
+    assert models["objects"]["endpoint"]["version"] == 1

@@ -36,8 +36,11 @@ from edgetrain.api.stop_run import stop_run
 from edgetrain.api.watched_rounds import WatchedRounds
 from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.sdk.federation import Federation
+from edgetrain.stores.rows import LedgerRows
+from edgetrain.stores.sites import SiteStore
 from edgetrain.support.telemetry import Measures
 from tests.unit.fakes.api import FakeContext, FakeEndpoints, FakePictures, FakeVersions, detector
+from tests.unit.fakes.devices import MemoryTable
 from tests.unit.fakes.federation import memory_federation
 from tests.unit.fakes.feedback import FakeFeedback
 
@@ -131,7 +134,8 @@ class Api:
         of = self.federation
         of.models.put(keys.program_pointer("digits"), b"{}")
         self.runs = Runs(of.ledger, of.executions, clock=lambda: self.clock)
-        self.rounds = WatchedRounds(of.runs, of.ledger, of.tickets, clock=lambda: self.clock)
+        self.sites = SiteStore(LedgerRows(MemoryTable(), "table"))
+        self.rounds = WatchedRounds(of.runs, of.ledger, of.tickets, self.sites, clock=lambda: self.clock)
 
     def routes(self) -> dict[str, Route]:
         deadline, of = Deadline(self.seconds), self.federation
@@ -143,7 +147,7 @@ class Api:
             "GET /feedback/{task}": partial(list_feedback, self.feedback.store),
             "GET /feedback/{task}/{id}": partial(get_feedback, self.feedback.store, lambda: NOW),
             "POST /feedback/{task}/{id}/review": partial(review_feedback, self.feedback.store, lambda: NOW),
-            "GET /runs": partial(list_runs, self.runs),
+            "GET /runs": partial(list_runs, self.runs, self.rounds),
             "GET /runs/{run}": partial(get_run, self.runs, self.rounds),
             "POST /runs": partial(launch_run, of),
             "POST /runs/{run}/stop": partial(stop_run, self.runs),

@@ -46,7 +46,12 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
         *("update_late", "update_too_large"),
     }
     sites = {"not_a_site", "not_a_device"}  # tests/unit/site/test_membership.py
-    assert {row.code for row in ROWS} - {None} == expected - made_by_two - devices - rounds - sites
+    operators = {  # test_console.py, test_releases.py, test_fleet.py
+        *("not_an_operator", "not_a_detector", "worse_than_constant", "promotion_not_found", "version_damaged"),
+        *("signing_disabled", "nothing_to_roll_back", "rollout_changed"),
+        *("device_not_found", "site_not_found", "name_taken", "not_confirmed", "revoked"),
+    }
+    assert {row.code for row in ROWS} - {None} == expected - made_by_two - devices - rounds - sites - operators
 
 
 def test_the_code_does_not_use_api_gateways_own_errors() -> None:

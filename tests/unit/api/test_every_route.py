@@ -31,6 +31,7 @@ from edgetrain.stores.rows import LedgerRows
 from edgetrain.stores.sites import SiteStore
 from edgetrain.stores.tickets import DynamoTickets
 from tests.unit.api.conftest import Api
+from tests.unit.api.console import Console
 from tests.unit.api.contributing import EVENTS, START, Cloud
 from tests.unit.api.test_openapi import operations, schema_of
 from tests.unit.fakes.api import FakeContext, detector
@@ -101,6 +102,7 @@ def routes() -> Iterator[dict[str, Route]]:
         by_device = {key.replace(" /", f" {FOR_DEVICES}"): route for key, route in contributing.items()}
         tasks: Route = partial(list_tasks, rounds.models)
         found = {**people.routes(), **devices.routes, **contributing, **by_device, "GET /tasks": tasks}
+        found |= Console().for_golden_events().routes()
         found |= routes_of_sites(rounds, SiteStore(LedgerRows(dynamodb, "ledger")), ledger)
         assert status_of(found, event_of("GET /tasks/next")) == 200, "there is a ticket for the golden events"
         yield found
@@ -159,7 +161,11 @@ def test_every_route_is_walked(routes: dict[str, Route]) -> None:
 @pytest.mark.parametrize("key", WITH_BODY)
 def test_a_malformed_or_oversized_body_is_refused(routes: dict[str, Route], key: str) -> None:
     for name, body in BODIES.items():
-        assert 400 <= status_of(routes, event_of(key, body)) < 500, name
+        status = status_of(routes, event_of(key, body))
+        if key == "POST /plans" and status == 200:  # an object gets the refusal that its run would get
+            assert json.loads(serve_route(routes[key])(event_of(key, body), FakeContext())["body"])["refusal"], name
+        else:
+            assert 400 <= status < 500, name
 
 
 @pytest.mark.parametrize("key", WITH_BODY)

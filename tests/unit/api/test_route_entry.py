@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 from botocore.exceptions import NoCredentialsError
+from pydantic.alias_generators import to_snake
 
 from edgetrain import errors
 from edgetrain.api.refusals import CODES
@@ -18,12 +19,16 @@ from edgetrain.stores.endpoints import SageMakerEndpoints
 from edgetrain.stores.incoming_pictures import S3PictureStore
 from tests.unit.api.bad_requests import DETECTIONS, JSON, picture
 from tests.unit.api.conftest import Api, event_of
+from tests.unit.api.console import NAMES
+from tests.unit.api.handlers import FOLDERS
 from tests.unit.fakes.federation import PlayedRun
 from tests.unit.fakes.feedback import PICTURE, waiting_feedback
 from tests.unit.fakes.pictures import jpeg
 
 ROOT = Path(__file__).parents[3]
 EVENTS = sorted((ROOT / "tests" / "events" / "routes").glob("*.json"))
+#: test_console.py uses these.
+CONSOLE = [path for path in EVENTS if path.stem in map(to_snake, NAMES)]
 #: test_devices.py uses these in sequence.
 DEVICES = [path for path in EVENTS if "device" in path.stem]
 #: test_contributions.py uses these.
@@ -33,14 +38,14 @@ SITES = [path for path in EVENTS if "site" in path.stem]
 
 
 def test_every_route_has_its_golden_event_and_its_handler() -> None:
-    handlers = {
-        path.parent.name for path in (ROOT / "lambdas").glob("*/handler.py") if path.read_text().startswith('"""Route ')
-    }
-    assert {path.stem for path in EVENTS} == handlers
+    sources = {name: (ROOT / "lambdas" / folder / "handler.py").read_text() for name, folder in FOLDERS.items()}
+    assert {path.stem for path in EVENTS} == {name for name, text in sources.items() if text.startswith('"""Route')}
 
 
 @pytest.mark.parametrize(
-    "path", [path for path in EVENTS if path not in DEVICES + CONTRIBUTIONS + SITES], ids=lambda path: path.stem
+    "path",
+    [path for path in EVENTS if path not in CONSOLE + DEVICES + CONTRIBUTIONS + SITES],
+    ids=lambda path: path.stem,
 )
 def test_a_golden_event_is_answered(api: Api, path: Path) -> None:
     event = json.loads(path.read_text())
@@ -174,6 +179,10 @@ def modules_of(names: list[str]) -> set[str]:
         "LEDGER_TABLE": "l",
         "SIGN_IN_URL": "https://sign-in.example",
         "DEVICE_AUDIENCE": "k",
+        "PUBLISHER_KEY": "k",
+        "API_ROLLOUTS": "yes",
+        "API_URL": "https://api.example",
+        "OPERATOR_ACCOUNT": "123456789012",
         "PYTHONPATH": str(ROOT),
     }
     paths = [str(ROOT / "lambdas" / name / "handler.py") for name in names]
@@ -184,8 +193,9 @@ def modules_of(names: list[str]) -> set[str]:
 
 def test_a_cold_start_imports_nothing_heavy() -> None:
     decoding = ["detect_objects", "send_feedback", "add_device_feedback"]
-    checking = ["add_update", "add_site_answer"]
-    others = modules_of([path.stem for path in EVENTS if path.stem not in (*decoding, *checking)])
+    checking = ["add_update", "add_site_answer", "start_promotion"]
+    training = ["plan_run"]
+    others = modules_of(sorted({FOLDERS[path.stem] for path in EVENTS} - {*decoding, *checking, *training}))
     assert not {"numpy", "PIL", "safetensors", "ai_edge_litert", "tensorflow", "aws_cdk", "typer"} & others
     assert not {"PIL", "ai_edge_litert", "tensorflow", "aws_cdk", "typer", "edgetrain.runtime"} & modules_of(checking)
     detecting = modules_of(decoding)

@@ -8,10 +8,23 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.api import watched_rounds
 from edgetrain.api.reasons import OTHERS, UNKNOWN, reason_of
-from edgetrain.api.run_messages import RunList, WatchedRun
-from edgetrain.contracts import ClosedRound, EvaluatedRound, MetricSpread, Receipt, Refusal, TicketRow
+from edgetrain.api.run_messages import RunList, RunPrivacy, Waiting, WatchedRun
+from edgetrain.contracts import (
+    ClosedRound,
+    EvaluatedRound,
+    MetricSpread,
+    OpenRound,
+    Receipt,
+    Refusal,
+    SiteJob,
+    SiteOutcome,
+    SiteResult,
+    SiteTerms,
+    TicketRow,
+)
 from edgetrain.stores.base import read_record
 from edgetrain.stores.executions import Execution
+from edgetrain.stores.tickets import Opened
 from tests.unit.api.bad_requests import JSON
 from tests.unit.api.conftest import Answer, Api
 from tests.unit.fakes.federation import ARN, DIGEST, PlayedRun, names
@@ -67,6 +80,13 @@ def test_how_a_run_stands(api: Api) -> None:
         "stopped_at": None,
         "model_version": None,
         "error": None,
+        "strategy": "fedavg",
+        "is_masked": False,
+        "privacy": None,
+        "result": {
+            "shown": {"name": "accuracy", "title": "Accuracy", "is_share": True, "is_error": False},
+            "value": 0.5,
+        },
     }
     run.publish(0.5)
     ended = replace(api.federation.executions.known[run.arn], stopped_at="2026-01-01T04:00:00.000+00:00")
@@ -74,6 +94,17 @@ def test_how_a_run_stands(api: Api) -> None:
     api.clock += 10
     (entry,) = listed(api).runs
     assert (entry.status, entry.stopped_at, entry.model_version) == ("SUCCEEDED", ended.stopped_at, 1)
+
+
+def test_the_list_shows_epsilon_and_masks(api: Api) -> None:
+    run = start(api, "one", secure_aggregation=True, privacy={"epsilon": 8, "clip_norm": 1})
+    (entry,) = listed(api).runs
+    assert entry.is_masked
+    assert entry.privacy == RunPrivacy(unit="client", epsilon=None, delta=1e-5, planned_epsilon=8)
+    run.evaluated(1, 0.2, epsilon=3.5)
+    run.evaluated(2, 0.3, epsilon=4.9)
+    assert listed(api).runs[0].privacy.epsilon == 4.9
+    assert [round_.epsilon for round_ in watched(api, "one").rounds] == [3.5, 4.9]
 
 
 def test_only_admins_read_a_failures_own_sentence(api: Api) -> None:
@@ -242,6 +273,53 @@ def test_a_round_in_progress(api: Api) -> None:
     assert live.clients == {"lambda": 4, "browser": 2, "device": 1}
     assert live.updates == {"lambda": 1, "browser": 1}
     assert [(refusal.reason, refusal.count) for refusal in live.refused] == [("UpdateNotFinite", 2)]
+
+
+def waiting(api: Api, **claims: str) -> Waiting | None:
+    api.clock += 2
+    return watched(api, "one", **claims).live.waiting
+
+
+def open_round(api: Api, received: int) -> None:
+    row = OpenRound.model_construct(round=1, goal=3, deadline=2100.0)
+    api.federation.tickets.open_rounds["digits", "one"] = Opened(row, given=2, received=received, closed=False)
+
+
+def test_a_round_counts_its_places_and_not_its_tickets(api: Api) -> None:
+    start(api, "one", cohort={"device": 3}).cohort(1, 1)
+    assert waiting(api) is None, "the round is not open yet"
+    open_round(api, received=2)
+    assert waiting(api) == Waiting(kind="device", places=3, received=2, until="1970-01-01T00:35:00.000+00:00")
+    open_round(api, received=3)
+    assert waiting(api) is None
+    open_round(api, received=2)
+    api.clock = 2100
+    assert waiting(api) is None
+
+
+def test_a_private_round_waits_alike_whoever_has_answered(api: Api) -> None:
+    start(api, "one", cohort={"device": 3}, privacy={"epsilon": 8}).cohort(1, 1)
+    seen = []
+    for received in (0, 2, 3):
+        open_round(api, received)
+        seen.append(waiting(api))
+    assert seen == [Waiting(kind="device", places=3, received=None, until="1970-01-01T00:35:00.000+00:00")] * 3
+
+
+@pytest.mark.parametrize(("privacy", "received", "named"), [(None, 1, ("west",)), ({"epsilon": 8}, None, ())])
+def test_only_administrators_learn_which_sites_are_missing(
+    api: Api, privacy: object, received: int | None, named: tuple[str, ...]
+) -> None:
+    results = {"north": SiteResult(), "south": SiteResult(refusal="paused"), "west": None}
+    start(api, "one", sites=list(results), privacy=privacy).cohort(1, 1)
+    terms = SiteTerms(work="train", task="digits", run_id="one", round=1, sites=tuple(results))
+    for site, result in results.items():
+        outcome = SiteOutcome(site=site, result=result)
+        job = SiteJob(terms=terms, outcome=outcome, ticket="t" * 43, opened_at=1000, deadline=2100)
+        api.sites.change_job(site, "one", lambda _, job=job: job)
+    found = waiting(api, **ADMIN)
+    assert (found.kind, found.places, found.received, found.sites) == ("site", 3, received, named)
+    assert "west" not in watched(api, "one").model_dump_json(), "nor from the cache"
 
 
 def test_the_states_of_a_round(api: Api) -> None:

@@ -43,12 +43,14 @@ FOUND = Detection(label=0, score=0.9, xmin=0.1, ymin=0.1, xmax=0.5, ymax=0.5)
 
 @dataclass
 class MemoryTable:
-    """A fake DynamoDB client for `LedgerRows`. `rows[partition][sort key]` are items."""
+    """A fake DynamoDB client for `LedgerRows`. `rows[partition][sort key]` are items, and `reads` has the partition of each one read."""
 
     rows: dict[str, dict[str, dict[str, Any]]] = field(default_factory=dict)
+    reads: list[str] = field(default_factory=list)
 
     def get_item(self, **asked: Any) -> dict[str, Any]:
         assert asked["ConsistentRead"]
+        self.reads.append(asked["Key"]["PK"]["S"])
         item = self.rows.get(asked["Key"]["PK"]["S"], {}).get(asked["Key"]["SK"]["S"])
         return {} if item is None else {"Item": item}
 
@@ -76,8 +78,22 @@ class MemoryTable:
         return self
 
     def paginate(self, **asked: Any) -> Iterator[dict[str, Any]]:
-        found = self.rows.get(asked["ExpressionAttributeValues"][":pk"]["S"], {})
-        yield {"Items": [found[name] for name in sorted(found)]}
+        yield self.query(**asked)
+
+    def query(self, **asked: Any) -> dict[str, Any]:
+        values = {name: value["S"] for name, value in asked["ExpressionAttributeValues"].items()}
+        found, prefix = self.rows.get(values[":pk"], {}), values.get(":sk", "")
+        after = asked.get("ExclusiveStartKey", {}).get("SK", {}).get("S", "")
+        assert not after or after.startswith(prefix), "DynamoDB refuses a start outside of the condition"
+        names = sorted(name for name in found if name > after and name.startswith(prefix))[: asked.get("Limit")]
+        self.reads += [values[":pk"]] * len(names)
+        is_cut = len(names) == asked.get("Limit")
+        return {"Items": [found[name] for name in names], **({"LastEvaluatedKey": {}} if is_cut else {})}
+
+    def batch_get_item(self, **asked: Any) -> dict[str, Any]:
+        ((table, wanted),) = asked["RequestItems"].items()
+        found = (self.get_item(Key=key, ConsistentRead=True) for key in wanted["Keys"])
+        return {"Responses": {table: [reply["Item"] for reply in found if reply]}}
 
 
 class FakeKms:

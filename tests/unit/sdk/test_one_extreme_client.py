@@ -33,6 +33,7 @@ from edgetrain.sdk.simulation.simulate import federation_of
 from edgetrain.stores.base import read_record
 from edgetrain.stores.run_history import read_run_record
 from tests.unit.api.conftest import Api
+from tests.unit.api.console import Console
 from tests.unit.fakes.api import FakeVersions
 from tests.unit.fakes.federation import MemoryExecutions
 from tests.unit.fakes.stores import memory_stores
@@ -63,10 +64,18 @@ MADE_OF_THESE = {
     "GET /device/models/{task}",
 }
 NOT_OF_TRAINING = {"GET /feedback/{task}", "GET /feedback/{task}/{id}", "GET /openapi.json"}
+#: Only operators get these. They show what the operator's commands show.
+OF_OPERATORS = {"GET /devices", "GET /sites", "GET /models/{task}/promotions/{id}"}
+ASKED_AT_THE_CONSOLE = {
+    "GET /runs/{run}/details": "/runs/run/details",
+    "GET /plans/options": "/plans/options",
+    "GET /models": "/models",
+}
 TIMES = re.compile(rb"\d{4}-\d\d-\d\d[T ][\d:.]+|<dt>(time|cost)</dt><dd>[^<]+")
 #: What a run with `example_privacy` shows of its durations, which a private run leaves out.
 DURATIONS = re.compile(
-    rb'"seconds": ?[\d.e-]+|<section aria-labelledby="(steps|cost)">.*?</section>|>[\d.]+( m?s)?</td></tr>', re.DOTALL
+    rb'"(seconds|dollars)": ?[\d.e-]+|<section aria-labelledby="(steps|cost)">.*?</section>|>[\d.]+( m?s)?</td></tr>',
+    re.DOTALL,
 )
 
 
@@ -107,6 +116,8 @@ def publish(folder, monkeypatch, options, given):
     given = {"task": "pay", "rounds": 3, "clients_per_round": 27, **given}
     execute_run(stores, SharedStores(stores), programs, "run", given, train, lambda _: None)
     answers = {path: api.ask("GET", path) for path in ASKED.values()}
+    console = Console(stores)
+    answers |= {path: console.ask("GET", path) for path in ASKED_AT_THE_CONSOLE.values()}
     assert {answer.status for answer in answers.values()} == {200}
     seen |= {path: answer.body for path, answer in answers.items()}
     seen |= {
@@ -141,6 +152,8 @@ def test_every_route_that_reads_is_looked_at():
         *ASKED,
         *MADE_OF_THESE,
         *NOT_OF_TRAINING,
+        *OF_OPERATORS,
+        *ASKED_AT_THE_CONSOLE,
     }
 
 

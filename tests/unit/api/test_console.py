@@ -1,0 +1,52 @@
+"""Who may use the routes for administrators and operators, and their golden events."""
+
+import json
+
+import pytest
+from jsonschema import Draft202012Validator
+from pydantic.alias_generators import to_snake
+
+from edgetrain.api.routes import ROUTES
+from tests.unit.api.console import NAMES, Console
+from tests.unit.api.contributing import EVENTS
+from tests.unit.api.test_openapi import schema_of
+
+WEB = "edgetrain/detect edgetrain/contribute"
+#: A caller's claims, and the scopes whose routes it may use.
+CALLERS = {
+    "a person": ({"scope": WEB}, set()),
+    "a reviewer": ({"scope": WEB, "cognito:groups": "[reviewers]"}, set()),
+    "an administrator": ({"scope": WEB, "cognito:groups": "[reviewers admins]"}, {"runs"}),
+    "an operator": ({"scope": WEB, "cognito:groups": "[operators]"}, {"runs", "release", "fleet"}),
+    **{
+        f"scope {scope}": ({"scope": f"edgetrain/{scope}"}, {scope}) for scope in ("review", "runs", "release", "fleet")
+    },
+    "scope admin": ({"scope": "edgetrain/admin"}, {"runs", "release", "fleet"}),
+}
+FOR_ALL = {"GetRunDetails", "ListModels"}
+
+
+def event_of(name: str) -> dict:
+    return json.loads((EVENTS / f"{to_snake(name)}.json").read_text())
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_golden_event_is_answered_as_described(name: str) -> None:
+    answer = Console().for_golden_events().play(event_of(name))
+    assert (answer.status, answer.headers["Cache-Control"]) == (200, "no-store"), answer.body
+    Draft202012Validator(schema_of(ROUTES[name].key, 200)).validate(answer.json)
+
+
+@pytest.mark.parametrize("caller", CALLERS)
+def test_a_route_needs_its_own_scope_or_group(caller: str) -> None:
+    console, (claims, scopes) = Console().for_golden_events(), CALLERS[caller]
+    for name in sorted(set(NAMES) - FOR_ALL):
+        event, (_, own, _) = event_of(name), ROUTES[name].scopes
+        event["requestContext"]["authorizer"]["jwt"]["claims"] = claims
+        before = str(console.cloud.table.rows), len(console.executions.known)
+        answer = console.play(event)
+        if own in scopes:
+            assert answer.status != 403, name
+        else:
+            assert (answer.status, answer.error) == (403, "not_an_admin" if own == "runs" else "not_an_operator"), name
+            assert (str(console.cloud.table.rows), len(console.executions.known)) == before

@@ -1,0 +1,163 @@
+"""A run before its start, and its details afterwards."""
+
+from dataclasses import replace
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.api import watched_rounds
+from edgetrain.errors import PermanentError
+from edgetrain.federated.input_checks import parse_input
+from edgetrain.reporting import planning
+from edgetrain.reporting.costs import cost_of
+from edgetrain.reporting.reading import read_facts
+from edgetrain.sdk.data import Split, import_data
+from edgetrain.sdk.planning import plan
+from edgetrain.sdk.programs import upload_program
+from edgetrain.tasks.compiler.building import load_or_build
+from edgetrain.tasks.digits import Digits
+from tests.unit.api.console import PLATFORM, Console
+from tests.unit.fakes.federation import memory_federation
+from tests.unit.rounds.conftest import RUN
+from tests.unit.sdk.test_planning import deployed, play
+
+VISITOR = {"scope": "edgetrain/detect"}
+PRIVATE = {"privacy": {"noise_multiplier": 2, "clip_norm": 1}}
+
+
+@pytest.fixture
+def console(monkeypatch: pytest.MonkeyPatch) -> Console:
+    monkeypatch.setattr(planning, "_measured", lambda *_: 0.001)  # the toy task has no real program
+    return Console()
+
+
+def planned(console: Console, **given: object) -> dict:
+    answer = console.ask("POST", "/plans", {"task": "toy", **given})
+    assert answer.status == 200
+    return answer.json
+
+
+def set_budget(console: Console, epsilon: float) -> None:
+    console.stores.ledger.change_privacy_budget("toy", lambda budget: budget.model_copy(update={"epsilon": epsilon}))
+
+
+def test_the_estimate_is_that_of_the_command(console: Console) -> None:
+    assert planned(console)["estimate"]["is_rough"]
+    play(console.world, rounds=2, clients=4)
+    given = {"rounds": 7, "clients_per_round": 5, **PRIVATE}
+    found = planned(console, **given)
+    command = plan(replace(deployed(console.world), is_local=False), {"task": "toy", **given}).model_dump(mode="json")
+    assert found["estimate"].pop("is_rough") is False
+    assert found["estimate"] == {name: command[name] for name in found["estimate"]}
+    assert (found["privacy"], found["rounds"], found["refusal"]) == (command["privacy"], 7, None)
+
+
+@pytest.mark.parametrize(
+    ("given", "words"),
+    [
+        ({"rounds": 0}, "rounds"),
+        ({"clients_per_round": 11}, "expected at most 10"),
+        ({"sites": ["north"], "clients_per_round": 1}, "north has not joined"),
+        ({"secure_aggregation": True}, "no mask keeper is deployed"),
+        ({"base_version": 4}, "does not have this version"),
+        ({}, "have a privacy budget"),
+        ({"privacy": {"noise_multiplier": 0.5, "clip_norm": 1}}, "their privacy budget is 5"),
+    ],
+)
+def test_a_plan_refuses_what_the_start_refuses_and_writes_nothing(console: Console, given: dict, words: str) -> None:
+    set_budget(console, 5)
+    given = {"clients_per_round": 6, "run_id": RUN, **({} if "have a privacy" in words else PRIVATE), **given}
+    refusal = planned(console, **given)["refusal"]
+    assert words in refusal
+    assert (console.stores.runs.objects, console.stores.ledger.privacy_budget("toy").runs) == ({}, ())
+
+    def begin() -> None:
+        console.world.start(**given)
+        console.world.reserve()
+
+    with pytest.raises(PermanentError) as refused:
+        begin()
+    assert str(refused.value) == refusal
+
+
+def test_an_id_that_has_another_input_is_refused(console: Console) -> None:
+    console.world.start(seed=1)
+    assert "seed was 1, now 2" in planned(console, run_id=RUN, clients_per_round=6, seed=2)["refusal"]
+
+
+def test_a_run_of_sites_has_the_epsilon_that_it_will_be_charged_but_no_estimate(console: Console) -> None:
+    sites = [console.add_site(name).name for name in ("north", "south")]
+    found = planned(console, sites=sites, rounds=1, **PRIVATE)
+    assert (found["estimate"], found["clients_per_round"]) == (None, 2)
+    assert "sites" in found["no_estimate"]
+    console.world.start(sites=sites, clients_per_round=2, rounds=1, **PRIVATE)
+    console.world.reserve()
+    console.world.select()
+    assert found["privacy"]["epsilon"] == console.world.cohort_record().privacy.epsilon
+
+
+def test_the_time_is_measured_without_reading_an_example() -> None:
+    federation = memory_federation()
+    import_data(federation, Digits(), Split(clients=5, alpha=0.5, seed=3))
+    built = load_or_build(Digits(), None)
+    upload_program(federation.models, "digits", built.program_id, built.files)
+    for key in [key for key in federation.data.keys("") if key.endswith(".safetensors")]:
+        del federation.data.objects[key]
+    assert planning.estimate(federation, PLATFORM, {"task": "digits"}).is_measured
+
+
+def test_the_options_have_the_budget_and_the_sites_that_can_take_part(console: Console) -> None:
+    for name in ("gone", "north", "paused"):
+        console.add_site(name)
+    console.ask("POST", "/sites/paused/suspend")
+    console.ask("POST", "/sites/gone/revoke", {"confirm": "gone"})
+    set_budget(console, 5)
+    console.world.start(**PRIVATE)
+    console.world.reserve()
+    console.world.select()
+    options = console.ask("GET", "/plans/options").json
+    (task,) = options["tasks"]
+    assert (task["task"], task["clients"], task["sites"]) == ("toy", 10, ["north"])
+    assert task["budget"] == {"epsilon": 5, "spent": console.world.cohort_record().privacy.epsilon, "delta": 1e-5}
+    assert all(parse_input({"task": "toy", "strategy": {"name": name}}) for name in options["strategies"])
+
+
+# --- details
+
+
+def test_the_cost_is_that_of_the_report(console: Console) -> None:
+    play(console.world, rounds=3, clients=4)
+    found = console.ask("GET", f"/runs/{RUN}/details", claims=VISITOR).json
+    assert found["cost"]["dollars"] == round(cost_of(read_facts(console.stores, RUN)).dollars, 6)
+    assert (found["cost"]["rounds"], found["input"]["clients_per_round"]) == (3, 4)
+
+
+def test_a_long_run_is_added_up_over_several_requests(console: Console) -> None:
+    play(console.world, rounds=6, clients=2)
+    read = console.stores.runs.get
+
+    def slowly(key: str, **options: object) -> bytes:
+        console.world.now += watched_rounds.READING_SECONDS
+        return read(key, **options)
+
+    console.stores.runs.get = slowly
+    covered = [console.ask("GET", f"/runs/{RUN}/details").json["cost"]["rounds"] for _ in range(2)]
+    assert covered == [watched_rounds.AT_ONCE, 6]
+
+
+def test_only_readers_of_the_report_get_it_and_the_names_of_sites(console: Console) -> None:
+    console.world.start(sites=[console.add_site("north").name], clients_per_round=1)
+    assert console.ask("GET", f"/runs/{RUN}/details").json["report"] is None
+    console.stores.runs.put(keys.run_report(RUN, RUN), b"<html>")
+    found = console.ask("GET", f"/runs/{RUN}/details").json
+    assert (found["input"]["sites"], keys.run_report(RUN, RUN) in found["report"]["url"]) == (["north"], True)
+    public = console.ask("GET", f"/runs/{RUN}/details", claims=VISITOR)
+    assert (public.json["report"], public.json["site_count"], "north" in public.body) == (None, 1, False)
+
+
+def test_named_cohorts_and_the_cost_of_a_private_run_are_left_out(console: Console) -> None:
+    console.world.start("named", rounds=1, clients_per_round=1, cohorts=[["client-03"]])
+    assert "client-03" not in console.ask("GET", "/runs/named/details").body
+    console.world.start("private", **PRIVATE)
+    assert console.ask("GET", "/runs/private/details").json["cost"] is None
+    assert console.ask("GET", "/runs/never/details").error == "run_not_found"

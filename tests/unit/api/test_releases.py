@@ -1,0 +1,159 @@
+"""Promote and roll out versions through the API."""
+
+import json
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.central.serve_version import serve_version
+from edgetrain.contracts import VersionPromotion
+from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.errors import PromotionFailed
+from edgetrain.stores.promotions import Promotions
+from tests.unit.api.conftest import Api
+from tests.unit.api.console import Console
+from tests.unit.fakes.federation import ARN
+from tests.unit.fakes.sagemaker import Bucket, SageMaker
+
+
+@pytest.fixture
+def console() -> Console:
+    made = Console()
+    made.cloud.publish(1)
+    made.cloud.publish(2)
+    made.cloud.versions.publish("digits", 1, {keys.WEIGHTS_FILE: b"weights"})
+    return made
+
+
+def entry(console: Console, task: str = "objects") -> dict:
+    return {model["task"]: model for model in console.ask("GET", "/models").json["models"]}[task]
+
+
+def rewrite(versions, task: str, version: int, **changes: object) -> None:
+    key = keys.model_file(task, version, keys.MANIFEST_FILE)
+    versions.put(key, json.dumps(json.loads(versions.objects[key][-1]) | changes).encode())
+
+
+def execute(console: Console, sagemaker: SageMaker, name: str) -> None:
+    """Play the state machine `Promotion`."""
+    models = console.cloud.versions
+    promotions = Promotions(Bucket(models), "models", sagemaker)
+    state = VersionPromotion.model_validate(console.executions.inputs[ARN + name])
+    try:
+        while not state.is_live:
+            serve_version(models, promotions, state)  # its answer is lost
+            state = serve_version(models, promotions, state)
+    except PromotionFailed as error:
+        console.executions.end(ARN + name, "FAILED", "PromotionFailed", json.dumps({"errorMessage": str(error)}))
+    else:
+        console.executions.end(ARN + name, "SUCCEEDED")
+
+
+def test_the_list_has_each_task_with_what_runs(console: Console) -> None:
+    console.is_changing = True
+    assert entry(console, "digits") == {
+        "task": "digits",
+        "versions": 1,
+        "newest": 1,
+        "is_detector": False,
+        "endpoint": None,
+        "rollout": None,
+    }
+    assert entry(console) == {
+        "task": "objects",
+        "versions": 2,
+        "newest": 2,
+        "is_detector": True,
+        "endpoint": {"version": 1, "is_changing": True},
+        "rollout": None,
+    }
+
+
+@pytest.mark.parametrize(
+    ("lineage", "epsilon"),
+    [
+        ({"run_id": "r"}, None),
+        ({"epsilon": 7.9, "delta": 1e-5}, {"unit": "client", "epsilon": 7.9, "delta": 1e-5}),
+        ({"example_epsilon": 2.0, "example_delta": 1e-6}, {"unit": "example", "epsilon": 2.0, "delta": 1e-6}),
+    ],
+)
+def test_a_version_has_its_epsilon(api: Api, lineage: dict, epsilon: dict | None) -> None:
+    rewrite(api.versions, "objects", 1, lineage=lineage)
+    (version,) = api.get("/models/objects/versions").json["versions"]
+    assert (version["epsilon"], version["shown"]["name"]) == (epsilon, "accuracy")
+
+
+def test_a_promotion_is_followed_to_its_end_and_a_failed_one_is_undone(console: Console) -> None:
+    sagemaker = SageMaker()
+    first = console.ask("POST", "/models/objects/promotions", {"version": 2}).json
+    assert console.ask("GET", f"/models/objects/promotions/{first['id']}").json == first
+    execute(console, sagemaker, first["id"])
+    assert console.ask("GET", f"/models/objects/promotions/{first['id']}").json["status"] == "SUCCEEDED"
+    assert console.ask("GET", f"/models/digits/promotions/{first['id']}").error == "promotion_not_found"
+    sagemaker.reason = "the container did not start"
+    second = console.ask("POST", "/models/objects/promotions", {"version": 1}).json
+    execute(console, sagemaker, second["id"])
+    ended = console.ask("GET", f"/models/objects/promotions/{second['id']}").json
+    assert (ended["status"], ended["error"].endswith("previous version: the container did not start")) == (
+        "FAILED",
+        True,
+    )
+    assert entry(console)["endpoint"]["version"] == 2
+
+
+def test_a_promotion_that_ran_out_of_time_says_what_to_do(console: Console) -> None:
+    name = console.ask("POST", "/models/objects/promotions", {"version": 2}).json["id"]
+    console.executions.end(ARN + name, "TIMED_OUT")
+    ended = console.ask("GET", f"/models/objects/promotions/{name}").json
+    assert (ended["status"], "promote again" in ended["error"]) == ("FAILED", True)
+
+
+def test_a_detector_that_does_not_beat_a_constant_box_needs_force(console: Console) -> None:
+    rewrite(console.cloud.versions, "objects", 2, metrics={"ap50": 0.1, CONSTANT_AP50: 0.3})
+    assert console.ask("POST", "/models/objects/promotions", {"version": 2}).error == "worse_than_constant"
+    assert console.executions.known == {}
+    assert console.ask("POST", "/models/objects/promotions", {"version": 2, "force": True}).status == 200
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "code"),
+    [
+        ("digits/promotions", {"version": 1}, "task_not_found"),
+        ("objects/promotions", {"version": 3}, "version_not_found"),
+        ("objects/rollout", {"version": 3}, "version_not_found"),
+        ("objects/rollout", {"version": 1, "percent": 0}, "body_invalid"),
+        ("objects/rollout", {"version": True}, "body_invalid"),
+        ("digits/rollout", {"version": 1}, "not_a_detector"),
+        ("objects/rollback", {"sequence": 1}, "nothing_to_roll_back"),
+    ],
+)
+def test_what_cannot_be_released(console: Console, path: str, body: dict, code: str) -> None:
+    assert console.ask("POST", f"/models/{path}", body).error == code
+    assert (console.executions.known, console.cloud.table.rows) == ({}, {})
+
+
+def test_a_roll_out_is_undone_only_by_its_own_sequence(console: Console) -> None:
+    console.ask("POST", "/models/objects/rollout", {"version": 1})
+    second = console.ask("POST", "/models/objects/rollout", {"version": 2, "percent": 10}).json
+    assert (second["sequence"], second["previous_version"], second["percent"]) == (2, 1, 10)
+    assert console.ask("POST", "/models/objects/rollback", {"sequence": 1}).error == "rollout_changed"
+    assert entry(console)["rollout"] == second
+    back = console.ask("POST", "/models/objects/rollback", {"sequence": 2}).json
+    assert (back["version"], back["percent"]) == (1, 100)
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_damaged_version_is_not_signed(console: Console, is_deleted: bool) -> None:
+    key = keys.model_file("objects", 2, keys.MODEL_FILE)
+    console.cloud.versions.put(key, b"something else")
+    if is_deleted:
+        del console.cloud.versions.objects[key]
+    assert console.ask("POST", "/models/objects/rollout", {"version": 2}).error == "version_damaged"
+    assert keys.model_file("objects", 2, keys.SIGNATURE_FILE) not in console.cloud.versions
+
+
+def test_a_deployment_may_forbid_the_api_to_sign(console: Console) -> None:
+    console.signs = False
+    assert console.ask("GET", "/models").json["can_roll_out"] is False
+    assert console.ask("POST", "/models/objects/rollout", {"version": 1}).error == "signing_disabled"
+    assert console.ask("POST", "/models/objects/rollback", {"sequence": 1}).error == "signing_disabled"
