@@ -44,6 +44,6 @@ class FederatedStack(Stack):
             lambdas=lambdas,
         )
         self.functions, self.state_machine = rounds.functions, rounds.state_machine
-        self.has_keeper = mask_keeper is not None
+        self.mask_keeper, self.memory = mask_keeper, memory
         for name, value in rounds.outputs().items():
             CfnOutput(self, name, value=value)

@@ -100,7 +100,7 @@ class RouteFunctions:
             iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
             for action in spec.publisher
         ]
-        if spec.asks_keeper and (keeper := self._keeper) is not None:
+        if spec.asks_keeper and (keeper := self.federated.mask_keeper) is not None:
             grants.append(iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper]))
         return grants
 
@@ -117,10 +117,6 @@ class RouteFunctions:
         )
         return {machine: (arn, executions(resource_name=f"{name}:*")) for machine, (arn, name) in machines.items()}
 
-    @property
-    def _keeper(self) -> str | None:
-        return output_of(self.federated, "MaskKeeper") if self.federated.has_keeper else None
-
     @cached_property
     def _variables(self) -> dict[str, str | None]:
         """Return the variables that `edgetrain.lambda_entry` reads for routes; None for one that this deployment does not set."""
@@ -133,9 +129,9 @@ class RouteFunctions:
             "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_pictures else None,
             "ENDPOINTS": self.stack.to_json_string({task: weak(one.name) for task, one in endpoints.items()}),
             "FIRST_VERSIONS": json.dumps({task: one.first_version for task, one in endpoints.items()}),
-            "CLIENT_MEMORY_MB": output_of(self.federated, "ClientMemorySize"),
-            "SERVER_MEMORY_MB": output_of(self.federated, "ServerMemorySize"),
-            "MASK_KEEPER": self._keeper,
+            "CLIENT_MEMORY_MB": str(self.federated.memory.client_mb),
+            "SERVER_MEMORY_MB": str(self.federated.memory.server_mb),
+            "MASK_KEEPER": self.federated.mask_keeper,
             "PUBLISHER_KEY": self.publisher.key_id,
             "API_ROLLOUTS": "yes" if self.signs_rollouts else "no",
             "OPERATOR_ACCOUNT": self.stack.account,

@@ -41,10 +41,6 @@ class Assembly:
         return json.loads(text(machine["Properties"]["DefinitionString"]))
 
 
-#: Outputs that other stacks read by these names.
-NAMED_OUTPUTS = ("StateMachineArn", "StateMachineName", "ClientMemorySize", "ServerMemorySize", "MaskKeeper")
-
-
 def short(logical_id: str) -> str:
     match = LOGICAL.match(logical_id)
     return match.group(1) if match else logical_id
@@ -63,7 +59,7 @@ def text(value: Any) -> str:
             return template
         case {"Fn::Join": [separator, parts]}:
             return separator.join(map(text, parts))
-        case {"Fn::GetStackOutput": {"OutputName": name}} if name in NAMED_OUTPUTS:
+        case {"Fn::GetStackOutput": {"OutputName": "StateMachineArn" | "StateMachineName" as name}}:
             return "${" + name + "}"
         case {"Fn::ImportValue": name} | {"Fn::GetStackOutput": {"OutputName": name}}:
             found = EXPORT.match(name)

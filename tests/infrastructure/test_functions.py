@@ -85,7 +85,7 @@ ROUTES = {
     "GetRunDetails": (False, ROUNDS | LEDGER),
     "PlanRun": (
         False,
-        {**ROUNDS, **LEDGER, "CLIENT_MEMORY_MB": "${ClientMemorySize}", "SERVER_MEMORY_MB": "${ServerMemorySize}"},
+        {**ROUNDS, **LEDGER, "CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"},
     ),
     "ListModels": (
         False,

@@ -1,6 +1,6 @@
 """Routes for federated runs: plan, start, follow and stop them."""
 
-from typing import Final
+from typing import Any, Final
 
 from edgetrain import contracts
 from edgetrain.api import plan_messages, queries, run_messages, samples
@@ -64,8 +64,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Check and estimate a run without starting it (administrators)",
         {200: Reply("The estimate, or the reason why the run would be refused", plan_messages.RunPlan)},
         ("not_an_admin", *STORED),
-        scopes=WATCHERS,
-        body=contracts.RunInput,
+        "The body is a run's input, as for `POST /runs`. Any other object gets a `refusal`.",
+        WATCHERS,
+        body=dict[str, Any],
         example=samples.RUN,
     ),
     "GetPlanOptions": ApiRoute(

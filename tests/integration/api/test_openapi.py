@@ -22,8 +22,8 @@ LEFT_OUT = {
 EXAMPLES = 20
 #: Routes that require tokens signed by a device's own key (tests/integration/devices). Enrolment registers that key, without a token.
 DEVICES = "/device/(?!enrolment)"
-#: Routes that would change the versions that other tests expect (tests/unit/api/test_every_route.py sends them such requests).
-RELEASES = "/(promotions|rollout|rollback)"
+#: Routes that would change the versions, devices and sites of other tests (tests/unit/api/test_every_route.py sends them such requests).
+CHANGING = "/(promotions|rollout|rollback|suspend|resume|revoke)"
 
 
 def test_the_copy_in_the_documentation_equals_the_served_one(api):
@@ -81,7 +81,7 @@ def test_schemathesis_finds_no_answer_that_was_not_promised(api, token, tmp_path
     command = [sys.executable, "-m", "schemathesis.cli", "run", f"{api.url}/openapi.json", "--url", api.url]
     command += ["--header", f"Authorization: Bearer {token}", "--seed", "7", "--max-examples", str(EXAMPLES)]
     command += ["--checks", "all", "--exclude-checks", ",".join(LEFT_OUT), "--continue-on-failure", "--no-color"]
-    command += ["--exclude-path-regex", f"^{DEVICES}|{RELEASES}"]
+    command += ["--exclude-path-regex", f"^{DEVICES}|{CHANGING}"]
     ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=280)
     assert ended.returncode == 0, ended.stdout
-    assert "Tested: 32" in ended.stdout, ended.stdout  # all except for the document itself
+    assert "Tested: 26" in ended.stdout, ended.stdout  # all except for the document itself

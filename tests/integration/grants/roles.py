@@ -99,12 +99,12 @@ class Roles:
 def needed(statements: list[Statement], observed: Sequence[Observed]) -> list[Statement]:
     """Return the statements that were the only one to allow some action.
 
-    Assuming a role requires a statement of the caller and one of the role's trust policy, so both are needed.
+    Assuming a role requires a statement of the caller and one of the role's trust policy, so both are needed. So it is with a key.
     """
     found = {
         (call.role_arn.rpartition("/")[2], name)
         for call in observed
-        if call.allowed and (len(call.statements) == 1 or call.action.startswith("sts:"))
+        if call.allowed and (len(call.statements) == 1 or call.action.startswith(("sts:", "kms:")))
         for name in call.statements
     }
     return [statement for statement in statements if (statement.role, statement.name) in found]

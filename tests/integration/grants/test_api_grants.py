@@ -113,7 +113,6 @@ class Callers:
         name, how = f"granted-{number}", {"headers": self.operator}
         (device,) = self._ask("ListFleet", "GET", f"/devices?prefix={name}&limit=1", **how).json()["devices"]
         assert (device["name"], device["software"], len(device["training"])) == (name, "test", 1)
-        self._ask("ListFleet", "GET", f"/sites?prefix=granted-site-{number}", **how)
         if self.api.request("POST", "/devices", json={"name": name}, **how).status_code != 409:
             raise Refused("InviteToFleet")
         self._ask("InviteToFleet", "POST", "/sites", json={"name": name, "tasks": [DIGITS], "account": None}, **how)
@@ -172,6 +171,12 @@ class Callers:
         invitation = operator.sites.invite(name, task=DIGITS, server=True)
         with refusal_of("EnrolDevice"):
             site = DeviceApi(enrolled(http, invitation.api, invitation.code, key), key, http)
+        operator.sites.suspend(name)
+        state = self._ask("ListFleet", "GET", f"/sites?prefix={name}", headers=self.operator).json()["sites"][0][
+            "state"
+        ]
+        assert state == "suspended"
+        operator.sites.restore(name)
         run = operator.federate(DIGITS, run_id=name, rounds=1, sites=[name])
         try:
             with refusal_of("GetSiteWork"):

@@ -59,6 +59,14 @@ def test_from_a_code_to_a_picture(edgetrain_, cloud, tmp_path):
     assert "healthy" in listed
 
 
+def test_an_operator_suspends_a_device_and_restores_it(edgetrain_, cloud):
+    edgetrain_("device", "enrol", "--api", API, "--code", cloud.code())
+    assert "porch is suspended until" in edgetrain_("devices", "suspend", "porch").stdout
+    assert "suspended" in edgetrain_("devices", "list").stdout
+    assert "porch is no longer suspended" in edgetrain_("devices", "restore", "porch").stdout
+    assert "suspended" not in edgetrain_("devices", "list").stdout
+
+
 def test_documents(edgetrain_, cloud):
     enrolled = device_documents.EnrolmentDocument.model_validate(edgetrain_("devices", "enrol", "a", "--json").document)
     edgetrain_("device", "enrol", "--api", enrolled.api, "--code", enrolled.code)

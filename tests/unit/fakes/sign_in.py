@@ -88,7 +88,7 @@ class UserPoolCloud:
         )["UserPool"]["Id"]
         scopes = [{"ScopeName": scope, "ScopeDescription": scope} for scope in SCOPES]
         self.idp.create_resource_server(UserPoolId=pool, Identifier="edgetrain", Name="edgetrain", Scopes=scopes)
-        for group in ("reviewers", "admins"):
+        for group in ("reviewers", "admins", "operators"):
             self.idp.create_group(UserPoolId=pool, GroupName=group)
         self.idp.create_user_pool_domain(UserPoolId=pool, Domain=f"edgetrain-{pool[-12:]}")
         return pool

@@ -44,12 +44,20 @@ def test_a_machine_user_is_no_person_of_a_group(sign_in):
             users.change_group(sign_in, "scanner", group)
 
 
+def test_an_operator_is_not_listed_as_an_administrator(sign_in):
+    assert users.invite(sign_in, "ann", groups=["operators"]).operator
+    assert [(person.operator, person.admin) for person in users.list_users(sign_in).people] == [(True, False)]
+    users.change_group(sign_in, "ann", "operators", wanted=False)
+    assert not users.list_users(sign_in).people[0].operator
+
+
 def test_who_cannot_be_made_a_reviewer_is_not_invited(sign_in):
     """The group is missing if the identity stack is older than this program."""
     sign_in.idp.delete_group(UserPoolId=sign_in.pool_id, GroupName="reviewers")
     try:
-        with pytest.raises(ClientError):
+        with pytest.raises(NotDeployed, match="no group reviewers: deploy"):
             users.invite(sign_in, "ann", groups=["reviewers"])
+        assert names(sign_in) == [], "the list does without the group"
     finally:
         sign_in.idp.create_group(UserPoolId=sign_in.pool_id, GroupName="reviewers")
     assert names(sign_in) == []
@@ -73,7 +81,9 @@ def test_a_machine_is_made_and_let_in(sign_in, gateway):
 
 @pytest.mark.parametrize("scopes", [("fly",), ("detect", "edgetrain/admin"), ()])
 def test_a_scope_that_there_is_not(sign_in, gateway, scopes):
-    with pytest.raises(UsageError, match="expected one or more of detect, contribute, review, admin"):
+    with pytest.raises(
+        UsageError, match="expected one or more of detect, contribute, review, runs, release, fleet, admin"
+    ):
         users.add_machine(sign_in, "scanner", scopes)
     assert names(sign_in) == []
     assert gateway.updates == []
