@@ -60,6 +60,7 @@ class Callers:
 
     def first_refused(self, number: int) -> str | None:
         """Call each route, and return the function of the first one that fails, or None. `number` generates new pictures."""
+        self._forget_browsers()
         try:
             self._ask_as_people(number)
             self._ask_about_models()
@@ -70,6 +71,18 @@ class Callers:
             self._stop_runs()
             return str(refused)
         return None
+
+    def _forget_browsers(self) -> None:
+        """Let the contributor add another browser: a person may add only a few in a day."""
+        dynamodb, table = self.api.cloud.connection.client("dynamodb"), self.api.outputs.ledger_table
+        pages = dynamodb.get_paginator("scan").paginate(
+            TableName=table,
+            ProjectionExpression="PK, SK",
+            FilterExpression="begins_with(PK, :person)",
+            ExpressionAttributeValues={":person": {"S": keys.ledger_person("")}},
+        )
+        for key in pages.search("Items"):
+            dynamodb.delete_item(TableName=table, Key=key)
 
     def _stop_runs(self) -> None:
         """Stop a run that a refusal has left open, or devices of later tests would get its tickets."""
