@@ -42,6 +42,11 @@ RUNS, ROUNDS = 8, 20
 MEASURED_EXAMPLES: Final = 64
 #: Number of steps on all of them, if examples are protected.
 MEASURED_STEPS: Final = 4
+#: The most passes or steps, and the most seconds, of a measurement on generated examples, for which a request to the API waits.
+BRIEF_PASSES: Final = 4
+BRIEF_SECONDS: Final = 15
+#: An object in a generated picture: its class, its box, and that it is no crowd.
+A_BOX: Final = (0, 0.25, 0.25, 0.75, 0.75, 0)
 #: The least time that a function is assumed to need for a client's requests to STS, S3 and DynamoDB.
 CLIENT_REQUESTS_SECONDS: Final = 0.1
 #: Work and duration of a round in an embedded cloud on two processors, used if there is no finished run.
@@ -240,15 +245,26 @@ def _measured(
     if settings.example_privacy is not None:  # with a share of so few examples, the noise would take most of the time
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
+    deadline = None
+    if test is None:
+        brief = {
+            "epochs": min(settings.epochs, BRIEF_PASSES),
+            "steps": settings.steps and min(settings.steps, BRIEF_PASSES),
+        }
+        settings, deadline = settings.model_copy(update=brief), time.time() + BRIEF_SECONDS
     began = time.perf_counter()
-    trainer.train(weights.views(base), x, y, settings, rng, deadline=None)
+    if trainer.train(weights.views(base), x, y, settings, rng, deadline=deadline).stopped:
+        raise UsageError(
+            f"the training time of task {spec.task} cannot be measured within a request: run one round, or use `edgetrain plan`"
+        )
     return (time.perf_counter() - began) / examples_trained(len(x), settings)
 
 
 def _generated(spec: TaskSpec) -> dict[str, Any]:
-    """Return examples of the task's shapes. Inputs are below 1 and whole targets are 0, so both are valid as indexes."""
+    """Return valid examples of the task's shapes. Inputs are below 1, so they can be indexes; the first class is 0, and weights are 1."""
+    label = A_BOX if spec.kind == "detection" else 0
     x = np.random.default_rng(0).random((MEASURED_EXAMPLES, *spec.x.shape), np.float32)
-    y = {y.name: np.full((MEASURED_EXAMPLES, *y.shape), y.dtype == "float32", y.dtype) for y in spec.y}
+    y = {y.name: np.full((MEASURED_EXAMPLES, *y.shape), 1 if at else label, y.dtype) for at, y in enumerate(spec.y)}
     return {"x": x, **y}
 
 

@@ -4,13 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.api import watched_rounds
-from edgetrain.errors import PermanentError
+from edgetrain.contracts import TensorSpec
+from edgetrain.errors import PermanentError, UsageError
 from edgetrain.federated.input_checks import parse_input
 from edgetrain.reporting import planning
 from edgetrain.reporting.costs import cost_of
 from edgetrain.reporting.reading import read_facts
+from edgetrain.runtime.labels import CHECKS
 from edgetrain.sdk.data import Split, import_data
 from edgetrain.sdk.planning import plan
 from edgetrain.sdk.programs import upload_program
@@ -18,6 +20,7 @@ from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.digits import Digits
 from tests.unit.api.console import PLATFORM, Console
 from tests.unit.fakes.federation import memory_federation
+from tests.unit.fakes.programs import SPEC
 from tests.unit.rounds.conftest import RUN
 from tests.unit.sdk.test_planning import deployed, play
 
@@ -96,14 +99,29 @@ def test_a_run_of_sites_has_the_epsilon_that_it_will_be_charged_but_no_estimate(
     assert found["privacy"]["epsilon"] == console.world.cohort_record().privacy.epsilon
 
 
-def test_the_time_is_measured_without_reading_an_example() -> None:
+def test_the_time_is_measured_briefly_and_without_reading_an_example(monkeypatch: pytest.MonkeyPatch) -> None:
     federation = memory_federation()
     import_data(federation, Digits(), Split(clients=5, alpha=0.5, seed=3))
     built = load_or_build(Digits(), None)
     upload_program(federation.models, "digits", built.program_id, built.files)
     for key in [key for key in federation.data.keys("") if key.endswith(".safetensors")]:
         del federation.data.objects[key]
-    assert planning.estimate(federation, PLATFORM, {"task": "digits"}).is_measured
+    assert planning.estimate(
+        federation, PLATFORM, {"task": "digits", "client": {"steps": limits.MAX_CLIENT_STEPS}}
+    ).is_measured
+    monkeypatch.setattr(planning, "BRIEF_SECONDS", -1)
+    with pytest.raises(UsageError, match="cannot be measured within a request"):
+        planning.estimate(federation, PLATFORM, {"task": "digits"})
+
+
+@pytest.mark.parametrize(
+    ("loss", "shape"), [("softmax_cross_entropy", ()), ("mean_squared_error", (2,)), ("centres", (3, 6))]
+)
+def test_generated_examples_pass_the_checks_of_their_kind(loss: str, shape: tuple[int, ...]) -> None:
+    spec = SPEC.model_copy(update={"loss": loss, "y": (TensorSpec(name="y", shape=shape),)})
+    labels = planning._generated(spec)["y"]
+    CHECKS[spec.kind]("y", labels, 2)
+    assert labels.shape == (planning.MEASURED_EXAMPLES, *shape)
 
 
 def test_the_options_have_the_budget_and_the_sites_that_can_take_part(console: Console) -> None:

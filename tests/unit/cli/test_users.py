@@ -50,8 +50,14 @@ def test_add_as_a_document(edgetrain_, deployed):
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        (("users", "add", "scanner", "--scopes", "fly"), "expected one or more of detect, contribute, review, admin"),
-        (("users", "add", "scanner", "--scopes", ","), "expected one or more of detect, contribute, review, admin"),
+        (
+            ("users", "add", "scanner", "--scopes", "fly"),
+            "expected one or more of detect, contribute, review, runs, release, fleet, admin",
+        ),
+        (
+            ("users", "add", "scanner", "--scopes", ","),
+            "expected one or more of detect, contribute, review, runs, release, fleet, admin",
+        ),
         (("users", "add", "a b"), "the name is 'a b'"),
         (("users", "add", "ann"), "user ann exists already"),
         (("users", "invite", "ann"), "user ann exists already"),
