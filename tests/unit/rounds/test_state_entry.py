@@ -22,6 +22,7 @@ from edgetrain.contracts import RoundRequest, SealedReply
 from edgetrain.lambda_entry.descriptions import timestamp_of
 from edgetrain.lambda_entry.state_entry import SUMMING, AssumedClients, round_stores, serve_state
 from edgetrain.stores.s3 import S3ObjectStore
+from tests.unit.api.handlers import FOLDERS
 
 ROOT = Path(__file__).parents[3]
 NAMES = {"DATA_BUCKET": "d", "RUNS_BUCKET": "r", "MODELS_BUCKET": "m", "LEDGER_TABLE": "t"}
@@ -41,7 +42,7 @@ CENTRAL = {
 TRAINING = {"train_client", "evaluate_model", "score_model"}
 #: The API's routes and its authoriser.
 ROUTES = {path.stem for path in (ROOT / "tests" / "events").glob("*/*.json")}
-STATES = {path.parent.name for path in (ROOT / "lambdas").glob("*/handler.py")} - ROUTES
+STATES = {folder for name, folder in FOLDERS.items() if name not in ROUTES}
 IMPORT = """
 import importlib.util, json, sys
 for path in sys.argv[1:]:
@@ -181,7 +182,7 @@ def modules_of(states: set[str]) -> set[str]:
 
 
 def test_handlers_that_do_not_train_import_no_runtime() -> None:
-    assert len(STATES - TRAINING) == 17
+    assert len(STATES - TRAINING) == 18
     found = modules_of(STATES - TRAINING)
     assert not {"tensorflow", "keras", "ai_edge_litert", "sklearn", "scipy", "typer", "aws_cdk"} & found
     assert "edgetrain.runtime" not in found
