@@ -19,8 +19,11 @@ __all__ = ["api", "cloud"]  # fixtures: the folders with deployments share one c
 # moto reads these variables once, when the first test of this process imports it.
 os.environ.update(SETTINGS)
 
-KINDS = ("unit", "infrastructure", "integration", "e2e", "faults", "walkthroughs")
+KINDS = ("unit", "infrastructure", "integration", "e2e", "faults", "walkthroughs", "platforms")
 HERE = Path(__file__).parent
+
+# They need an emulator and further browsers, so they run only if a command names them (make test-platforms).
+collect_ignore = ["platforms"]
 
 # TensorFlow keeps millions of objects, and Python would look through them for garbage a tenth of the time.
 gc.set_threshold(50_000, 20, 50)

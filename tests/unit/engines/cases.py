@@ -1,10 +1,11 @@
-"""Examples with TensorFlow's results, and their comparison with an engine's. This module does not import TensorFlow."""
+"""Examples with TensorFlow's results, and their comparison with an engine's. This module needs only a device's packages."""
 
 from dataclasses import dataclass
+from functools import partial
+from math import isclose
 from pathlib import Path
 
 import numpy as np
-import pytest
 
 from edgetrain.contracts import SAMPLE_WEIGHT, TaskSpec
 from edgetrain.runtime.steps import Batch
@@ -59,13 +60,13 @@ def check(engine, case: Case) -> None:
         answers = engine.infer(list(case.weights.values()), x).reshape(batch["answers"].shape)
         np.testing.assert_allclose(answers, batch["answers"], rtol=1e-4, atol=1e-5, err_msg=where)
         set_weights(engine, case.weights)
-        loss = pytest.approx(float(batch["loss"]), rel=1e-5, abs=1e-6)
-        assert engine.gradients(x, y, RATE, np.random.default_rng(SEED)) == loss, where
+        is_the_loss = partial(isclose, float(batch["loss"]), rel_tol=1e-5, abs_tol=1e-6)
+        assert is_the_loss(engine.gradients(x, y, RATE, np.random.default_rng(SEED))), f"{where}: loss"
         for i, name in enumerate(case.weights):
             found, what = engine.gradient(i).copy(), f"{where}: gradient of {name}"
             np.testing.assert_allclose(found, batch[name], rtol=2e-4, atol=2e-6, err_msg=what)
             _compare(found, batch[name], what)
-        assert engine.step(batch_of(x, y), RATE, np.random.default_rng(SEED)) == loss, where
+        assert is_the_loss(engine.step(batch_of(x, y), RATE, np.random.default_rng(SEED))), f"{where}: loss of a step"
         for i, (name, before) in enumerate(case.weights.items()):
             _compare(engine.weight(i) - before, -batch[name], f"{where}: step of {name}", before)
 
