@@ -1,5 +1,8 @@
 # `make` without a target lists all targets. Everything is installed into .venv/ and node_modules/ here.
-PYTHON ?= python3
+# It also has to work with Apple's GNU make 3.81.
+# The first Python of a supported version: Apple's python3 is too old, and Homebrew's may be too new.
+IS_SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 14))
+PYTHON ?= $(firstword $(shell for name in python3 python3.13 python3.12 python3.11; do $$name -c '$(IS_SUPPORTED)' 2>/dev/null && echo $$name; done) python3)
 BIN := .venv/bin
 # Each target installs what it needs. (Commands that need the detector or the fonts in node_modules install those themselves.)
 PACKAGES := .venv/.installed .venv/.engine
@@ -24,7 +27,9 @@ help: ## list the targets
 install: $(INSTALLED) ## install all locked packages (the other targets do this automatically)
 
 .venv/.locked: requirements/dev.lock
-	@$(PYTHON) -c 'import sys; ok = (3, 11) <= sys.version_info < (3, 14); ok or sys.exit("edgetrain: $(PYTHON) is Python %d.%d: expected 3.11, 3.12 or 3.13 (make PYTHON=python3.12 ...)" % sys.version_info[:2])'
+	@$(PYTHON) -c '$(IS_SUPPORTED)' || { echo "edgetrain: $(PYTHON) is $$($(PYTHON) --version 2>/dev/null || echo missing): expected Python 3.11, 3.12 or 3.13 (make PYTHON=python3.12 ...)" >&2; exit 1; }
+	@# The import refuses a system that is not supported.
+	@$(PYTHON) -c 'import edgetrain'
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "edgetrain: $(PYTHON) cannot make virtual environments: apt-get install python3-venv"; exit 1; }
 	@echo "edgetrain: installing into .venv (TensorFlow among it: a minute the first time)"
 	test -x $(BIN)/python || $(PYTHON) -m venv .venv
@@ -90,26 +95,34 @@ LONG_WALKTHROUGHS := demo_central photographs cdk notebooks demos hospitals the_
 WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))
 WALKTHROUGH_PARTS := $(addprefix walkthrough-,$(LONG_WALKTHROUGHS) $(filter-out $(LONG_WALKTHROUGHS),$(WALKTHROUGHS)))
 LOCALCLOUD_PARTS := localcloud-unit localcloud-integration
+# platform-clients is platform-arm64 and platform-browsers in one process, with one cloud.
+CLIENT_PARTS := platform-clients platform-arm64 platform-browsers
 # One more than there are processors, because tests also wait. Under `make --jobs=N`, the parts share these N jobs instead.
-JOBS ?= $(shell expr $$(nproc) + 1)
-IN_PARTS = echo "edgetrain: running the tests in parts. Each part prints its results when it ends, after some minutes."; \
-	$(MAKE) --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,--jobs=$(JOBS)) --output-sync=target --keep-going
+JOBS ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)
+# Apple's make (3.81) cannot hold back the output of a part. The lines of the parts are mixed there.
+SYNCED := $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
+# macOS allows only 256 open files unless a process asks for more.
+IN_PARTS = test "$$(ulimit -n)" != 256 || ulimit -S -n 4096; \
+	echo "edgetrain: running the tests in parts. Each part prints its results when it ends, after some minutes."; \
+	$(MAKE) --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,--jobs=$(JOBS)) $(SYNCED) --keep-going
 
-.PHONY: test test-slow test-walkthroughs test-localcloud queue
-test: queue ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud)
+.PHONY: test test-slow test-walkthroughs test-localcloud test-platforms queue
+test: queue ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud, test-platforms)
 test-slow: queue ## run the application's tests with the mark `slow`
 test-walkthroughs: queue ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
 test-localcloud: queue ## run the tests of the embedded cloud (localcloud/)
+test-platforms: queue ## test on emulated arm64, in Firefox and WebKit, and without Linux's mechanisms (installs Debian packages)
 
 # The targets on one command line share one queue of parts, so that no processor waits for the end of a target.
 PARTS_OF_test := $(QUICK_PARTS) part-web
 PARTS_OF_test-slow := $(SLOW_PARTS)
 PARTS_OF_test-walkthroughs := $(WALKTHROUGH_PARTS)
 PARTS_OF_test-localcloud := $(LOCALCLOUD_PARTS)
+PARTS_OF_test-platforms := platform-clients platform-posix
 queue: $(if $(filter-out test-localcloud,$(MAKECMDGOALS)),$(INSTALLED),$(PACKAGES))
 	+@$(IN_PARTS) $(foreach goal,$(MAKECMDGOALS),$(PARTS_OF_$(goal)))
 
-.PHONY: $(WHOLE_PARTS) $(QUICK_PARTS) $(SLOW_PARTS) part-web $(WALKTHROUGH_PARTS) $(LOCALCLOUD_PARTS)
+.PHONY: $(WHOLE_PARTS) $(QUICK_PARTS) $(SLOW_PARTS) part-web $(WALKTHROUGH_PARTS) $(LOCALCLOUD_PARTS) $(CLIENT_PARTS) platform-posix
 TESTS_OF_integration := tests/integration --ignore=tests/integration/cli
 TESTS_OF_cli := tests/integration/cli
 PYTEST_PART = $(BIN)/python -m pytest --quiet $(or $(TESTS_OF_$*),tests/$*)
@@ -131,6 +144,14 @@ $(WALKTHROUGH_PARTS): walkthrough-%: $(INSTALLED)
 
 $(LOCALCLOUD_PARTS): localcloud-%: $(PACKAGES)
 	$(BIN)/python -m pytest --quiet localcloud/tests/$*
+
+CLIENTS = $(if $(filter clients,$*),arm64 browsers,$*)
+$(CLIENT_PARTS): platform-%: $(INSTALLED)
+	.ci/install $(CLIENTS)
+	$(BIN)/python -m pytest --quiet $(patsubst %,tests/platforms/test_%.py,$(CLIENTS))
+
+platform-posix: $(INSTALLED)
+	$(BIN)/python -m pytest --quiet tests/platforms/test_posix.py
 
 .PHONY: coverage
 coverage: $(INSTALLED) ## run `make test` with the slow tests, and measure the coverage (the unit tests take twice as long)
@@ -192,6 +213,11 @@ lint: $(INSTALLED) ## check everything: ruff, mypy, import rules; biome and tsc 
 	$(BIN)/mypy
 	$(WEB) run check
 	$(BIN)/python -m tests.infrastructure.lint
+
+.PHONY: lint-ci
+lint-ci: ## check the GitHub workflow with actionlint, and the scripts in .ci/ with ShellCheck
+	.ci/install linters
+	PATH="$$PATH:$(CURDIR)/build/linters/bin" && actionlint .github/workflows/*.yml && shellcheck .ci/*
 
 .PHONY: format
 format: $(PACKAGES) ## format the code and apply automatic fixes

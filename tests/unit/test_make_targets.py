@@ -3,9 +3,12 @@
 import os
 import shlex
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
+
+from tests.unit.fakes.machine import Machine
 
 ROOT = Path(__file__).parents[2]
 
@@ -36,13 +39,24 @@ def test_a_target_selects_by_marks(target, marks):
     assert {found for found, _ in pytest_calls(target)} == {marks}
 
 
-def test_ci_runs_every_test_once():
-    (line,) = [line for line in (ROOT / ".ci" / "run").read_text().splitlines() if line.startswith("make ")]
+def test_ci_runs_every_test_once(tmp_path):
+    line = Machine(tmp_path).run("run").calls[-1]
     selected = {file: [] for file in files_of(["tests/", "localcloud/tests"])}
     for marks, files in pytest_calls(*line.split()[1:]):
         for file in files:
             selected[file].append(marks)
     assert {file: marks for file, marks in selected.items() if marks not in ([""], ["not slow", "slow"])} == {}
+
+
+def test_pytest_collects_the_tests_of_platforms_only_by_name():
+    others = [f"--ignore={path}" for path in (ROOT / "tests").glob("*/") if path.name != "platforms"]
+    command = [sys.executable, "-m", "pytest", "--collect-only", "--quiet", *others, "tests"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED, done.stdout
+
+
+def test_apples_make_gets_no_option_that_it_lacks():
+    assert "--output-sync" not in dry_run("test", ".FEATURES=target-specific order-only jobserver")
 
 
 @pytest.mark.parametrize("demo", ["demo", "demo-see", "demo-edge", "demo-central"])

@@ -1,0 +1,48 @@
+"""A machine for the scripts in `.ci/`. Its programs install and build nothing: they record their calls."""
+
+import shutil
+import subprocess
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import Path
+
+SCRIPTS = Path(__file__).parents[3] / ".ci"
+REAL = ("bash", "dirname", "env")
+RECORDING = (
+    *("apt-get", "sudo", "micromamba", "make", "git", "gcc", "chromium", "qemu-aarch64-static", "debootstrap"),
+    *("firefox-esr", "WebKitWebDriver", "Xvfb", "actionlint", "shellcheck"),
+)
+
+
+@dataclass(frozen=True)
+class Done:
+    code: int
+    errors: str
+    calls: list[str]
+
+
+@dataclass(frozen=True)
+class Machine:
+    folder: Path
+    system: str = "Linux"
+    user_id: int = 0
+    without: Collection[str] = ()
+
+    def run(self, script: str, *words: str) -> Done:
+        """Run a copy of a script, which finds only this machine's programs."""
+        programs, log = self.folder / "bin", self.folder / "calls"
+        programs.mkdir()
+        log.touch()
+        for name in REAL:
+            (programs / name).symlink_to(shutil.which(name))
+        bodies = {name: f'echo {name} "$@" >>"$LOG"' for name in RECORDING if name not in self.without}
+        bodies |= {"uname": f"echo {self.system}", "id": f"echo {self.user_id}", "python3": ""}
+        if self.system == "Linux" and "make" in bodies:
+            bodies["make"] += "; echo '  -O[TYPE], --output-sync[=TYPE]'"
+        for name, body in bodies.items():
+            (programs / name).write_text(f"#!/bin/sh\n{body}\n")
+            (programs / name).chmod(0o755)
+        command = [shutil.copytree(SCRIPTS, self.folder / ".ci") / script, *words]
+        variables = {"PATH": str(programs), "SYSTEM_PROGRAMS": str(programs), "PYTHON": "python3", "LOG": str(log)}
+        done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+        return Done(done.returncode, done.stderr, log.read_text().splitlines())
