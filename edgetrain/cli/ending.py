@@ -1,4 +1,4 @@
-"""End the program safely while background threads still run.
+"""End the program with its own exit code, also after Ctrl-C and while background threads still run.
 
 Python's shutdown kills a daemon thread when it next needs the interpreter. If that thread is inside a compiled
 library such as pydantic's, the process crashes, and the caller gets a signal in place of the exit code.
@@ -23,8 +23,19 @@ def safe_ending() -> Iterator[None]:
         yield
     except SystemExit as ending:
         code = ending.code if isinstance(ending.code, int) else DONE if ending.code is None else FAILED
+        _forget_interrupt()
         raise
+    _forget_interrupt()
     code = DONE
+
+
+def _forget_interrupt() -> None:
+    """Keep `python -m` from ending by SIGINT after a `KeyboardInterrupt` that was handled.
+
+    CPython takes it for unhandled if it passed through `exec` of a string, which dataclasses use during imports. The next such
+    evaluation resets that.
+    """
+    eval("None")  # noqa: S307
 
 
 def _leave_if_threads_run(code: int) -> None:
