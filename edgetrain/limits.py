@@ -67,6 +67,8 @@ LEAST_MODEL_FUNCTION_MB: Final = 256
 KEPT_TEST_BYTES: Final = 128 * MIB
 # An update of up to this size is stored while the next client trains.
 OVERLAPPED_UPDATE_BYTES: Final = 32 * MIB
+#: An aggregator keeps its updates in memory if together they have at most this size.
+CACHED_UPDATES_BYTES: Final = 24 * MIB
 
 # A detector's data: objects in one picture, and the scaled pictures of one client and of the test and the validation set.
 PICTURE_OBJECTS: Final = 256

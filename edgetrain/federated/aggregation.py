@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Generator, Iterable, Iterator,
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
-from itertools import accumulate
 from typing import Final, Literal, Protocol, TypeVar
 
 import numpy as np
@@ -193,21 +192,32 @@ class _Opened:
 
     def _checked(self, rules: UpdateRules, ahead: int) -> Iterator[Float32]:
         """Yield the update in pieces, after checking each. A piece's memory is reused for the next one."""
-        ends = accumulate(spec.size for spec in rules.specs)
-        pieces = [
-            (spec, end - spec.size, *chunk)
-            for spec, end in zip(rules.specs, ends, strict=True)
-            for chunk in chunks(spec.size, CHUNK)
-        ]
-        reads = ((self.reader.read, first + start, stop - start) for _, first, start, stop in pieces)
-        largest = max((stop - start for *_, start, stop in pieces), default=0)
-        with closing(read_ahead(reads, largest, ahead)) as parts:
-            for (spec, *_), part in zip(pieces, parts, strict=True):
-                if spec.name in rules.kept:
-                    check_kept(spec.name, part, client=self.update.client)
-                bound = bound_of(spec.name, rules.statistics, rules.number_format, self.update.num_examples)
-                check_values(spec.name, part, bound, client=self.update.client)
-                yield part
+        batches = _batches(rules.specs)
+        reads = [(self.reader.read, batch[0][1], batch[-1][2] - batch[0][1]) for batch in batches]
+        largest = max((count for *_, count in reads), default=0)
+        with closing(read_ahead(reads, largest, ahead if len(reads) > 1 else 0)) as read:
+            for batch, numbers in zip(batches, read, strict=True):
+                first = batch[0][1]
+                for name, start, stop in batch:
+                    part = numbers[start - first : stop - first]
+                    if name in rules.kept:
+                        check_kept(name, part, client=self.update.client)
+                    bound = bound_of(name, rules.statistics, rules.number_format, self.update.num_examples)
+                    check_values(name, part, bound, client=self.update.client)
+                    yield part
+
+
+def _batches(specs: Sequence[TensorSpec]) -> list[list[tuple[str, int, int]]]:
+    """Divide each tensor into chunks, and group neighbours that fit into one read. A chunk is a name, a first parameter, and an end."""
+    batches: list[list[tuple[str, int, int]]] = []
+    first = 0
+    for spec in specs:
+        for start, stop in chunks(spec.size, CHUNK):
+            if not batches or first + stop - batches[-1][0][1] > CHUNK:
+                batches.append([])
+            batches[-1].append((spec.name, first + start, first + stop))
+        first += spec.size
+    return batches
 
 
 def _admitted(

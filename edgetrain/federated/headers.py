@@ -60,6 +60,22 @@ class MemorySource:
         buffer[:] = self._body[offset : offset + len(buffer)]
 
 
+class CachedSource:
+    """A small `ByteSource` that is read whole at the first request, and then kept in memory."""
+
+    def __init__(self, source: ByteSource) -> None:
+        self._source, self.size = source, source.size
+        self._body: memoryview | None = None
+
+    def read_into(self, offset: int, buffer: memoryview) -> None:
+        """See `ByteSource`."""
+        if self._body is None:
+            body = memoryview(bytearray(self.size))
+            self._source.read_into(0, body)
+            self._body = body
+        buffer[:] = self._body[offset : offset + len(buffer)]
+
+
 @dataclass(frozen=True, slots=True)
 class TensorLayout:
     """The position of a tensor's bytes: `begin` to `end`, counted from the start of the file."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.contracts import (
     AggregateTileRequest,
     Cohort,
@@ -17,6 +17,7 @@ from edgetrain.contracts import (
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.aggregation import Sink, TileSum, Update, UpdateRules
 from edgetrain.federated.combining import combine_updates
+from edgetrain.federated.headers import CachedSource
 from edgetrain.federated.privacy.clipping import count_unclipped
 from edgetrain.federated.protocol.formats import rules_of, update_format_of
 from edgetrain.federated.protocol.terms import terms_of
@@ -88,7 +89,7 @@ def make_tile(
     rules = rules_of(terms, spec, cohort.base.sha256)
     if run.input.strategy.is_robust:
         return _combine_tile(store, get_rule(run.input.strategy, code, cohort.round), rules, sealed, tile, sink)
-    updates = [_update(store, receipt) for receipt in sealed.accepted[tile.start : tile.stop]]
+    updates = _updates(store, sealed.accepted[tile.start : tile.stop])
     return update_format_of(terms).sum(updates, rules, run.input.strategy.weighting, sink, store.ahead, fastest_sums())
 
 
@@ -96,10 +97,7 @@ def _combine_tile(
     store: ObjectStore, rule: Rule, rules: UpdateRules, sealed: SealedRound, tile: Tile, sink: Sink
 ) -> TileSum:
     """Combine all updates for the tile's share of the parameters, and return which of the tile's own updates count."""
-    updates, parameters = (
-        [_update(store, receipt) for receipt in sealed.accepted],
-        sum(spec.size for spec in rules.specs),
-    )
+    updates, parameters = _updates(store, sealed.accepted), sum(spec.size for spec in rules.specs)
     first, last = (place * parameters // len(updates) for place in (tile.start, tile.stop))
     good, refused = combine_updates(updates, rules, rule, range(first, last), sink, ahead=store.ahead)
     own = {update.client: update for update in updates[tile.start : tile.stop]}
@@ -119,9 +117,14 @@ def _tile_of(sealed: SealedRound, index: int) -> Tile:
     raise DataInvalid(f"round {sealed.round} was sealed with {len(sealed.tiles)} tiles, but not tile {index}")
 
 
-def _update(store: ObjectStore, receipt: Receipt) -> Update:
-    source = store.open(receipt.key, version_id=receipt.version_id, size=receipt.size)
-    return Update(receipt.client, receipt.num_examples, source)
+def _updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Update]:
+    """Open the updates. If they are small, and reading waits, one request for each serves its header, its check and its sum."""
+    cached = store.ahead > 0 and sum(receipt.size for receipt in receipts) <= limits.CACHED_UPDATES_BYTES
+    updates = []
+    for receipt in receipts:
+        source = store.open(receipt.key, version_id=receipt.version_id, size=receipt.size)
+        updates.append(Update(receipt.client, receipt.num_examples, CachedSource(source) if cached else source))
+    return updates
 
 
 def _result(

@@ -331,6 +331,16 @@ def test_an_update_above_the_norm_is_refused_and_the_others_are_summed() -> None
         assert refused == {"bad": UpdateNotFinite} | ({"long": UpdateNormExceeded} if bound < 5 else {})
 
 
+def test_the_check_reads_neighbouring_tensors_together() -> None:
+    """With chunks of 5, ten tensors of one number need two requests for the check, as for the sum."""
+    specs = specs_of(*[1] * 10)
+    source = RecordingSource(encode([1] * 10, specs))
+    rules = UpdateRules(specs, number_format.choose(1, B, W), max_norm=4.0)
+    summed = sum_updates([Update("c", 1, source)], rules, "examples", Pieces())
+    assert summed.norms == (10**0.5,)
+    assert [count for offset, count in source.reads if offset >= len(source.body) - 40] == [20] * 4
+
+
 # --- the strategy's state
 
 
