@@ -34,14 +34,17 @@ class ApplicationHook(BuildHookInterface[Any]):
             build_data["force_include"][str(path)] = f"{LIBRARIES}/{path.name}"
 
     def _engines(self, root: Path) -> list[Path]:
-        """Build all engines. Without a compiler the wheel has none: programs then run in LiteRT."""
+        """Build all engines, or none if that is not possible here: programs then run in LiteRT."""
         sys.path.insert(0, str(root))
-        from edgetrain.runtime.native.build import TARGETS, BuildFailed, built
-
         try:
-            return [built(system, machine, root / "build" / "engines") for system, machine in TARGETS]
-        except BuildFailed as error:
+            from edgetrain.runtime.native.build import BuildFailed, built_for_all
+        except ImportError as error:  # Edgetrain does not run on this system, as its commands will say
             self.app.display_warning(f"The wheel has no engine in C: {error}")
             return []
         finally:
             sys.path.remove(str(root))
+        try:
+            return built_for_all(root / "build" / "engines")
+        except BuildFailed as error:
+            self.app.display_warning(f"The wheel has no engine in C: {error}")
+            return []

@@ -7,6 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 from edgetrain.moved import accept_earlier_names
+from edgetrain.support.systems import refuse_other_systems
 
 if TYPE_CHECKING:
     from edgetrain import contracts, datasets, errors, tables
@@ -107,6 +108,7 @@ _SUBMODULES: Final = {
     "tables": "tables",
 }
 
+refuse_other_systems()
 accept_earlier_names()
 
 if not TYPE_CHECKING:  # so that type checkers refuse other names

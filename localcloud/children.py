@@ -1,11 +1,24 @@
 """Child processes that end with the cloud: those of functions and of containers."""
 
 import os
+import signal
 import subprocess
+import threading
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any, Final
+
+from localcloud import system
+
+#: Waits for the end of its input, then kills its process group. Unlike a thread of the child, it cannot be blocked by the child's code.
+GUARD: Final = ("/bin/sh", "-c", "trap '' HUP INT TERM; read -r _; kill -s KILL 0", "localcloud-guard")
+#: In place of the lifeline's descriptor, for a child that has a guard.
+NO_LIFELINE: Final = -1
+#: Without a variable about proxies, Python on macOS uses the system's proxy, also for requests to the cloud.
+NO_PROXY: Final = {"no_proxy": "*"}
 
 
 @dataclass(frozen=True)
@@ -21,13 +34,71 @@ class Pipes:
     printing: int
 
 
-@dataclass(frozen=True)
-class Child:
-    """A child process, our end of its lifeline (closing it kills the process), and the reading end of its output."""
+@dataclass
+class Tied(ABC):
+    """A process, our end of its lifeline (closing it kills the process's group), and the reading end of its output."""
 
-    process: "subprocess.Popen[bytes]"
+    pid: int
     lifeline: int
     output: int
+
+    @abstractmethod
+    def wait(self) -> int:
+        """Wait for the process, and return its exit status as `subprocess.Popen.wait` does."""
+
+    def open_ending(self) -> int:
+        """Return a descriptor that becomes readable when the process has ended. Call it once, before `wait`, and close it later."""
+        return os.pidfd_open(self.pid)
+
+    def kill_group(self) -> None:
+        """Kill the process, and those of its descendants that have not left its group."""
+        with suppress(ProcessLookupError):
+            os.killpg(self.pid, signal.SIGKILL)
+
+    def close(self) -> None:
+        """Close the lifeline."""
+        os.close(self.lifeline)
+
+
+@dataclass
+class Child(Tied):
+    """A child of this process."""
+
+    process: "subprocess.Popen[bytes]"
+
+    def wait(self) -> int:
+        return self.process.wait()
+
+
+@dataclass
+class GuardedChild(Child):
+    """A child in the process group of a `GUARD`, which reads the lifeline. It needs nothing that only Linux has."""
+
+    guard: "subprocess.Popen[bytes]"
+    _waiter: threading.Thread | None = field(default=None, init=False)
+
+    def open_ending(self) -> int:
+        reading, writing = os.pipe()
+
+        def report_end() -> None:
+            self.process.wait()
+            os.close(writing)
+
+        self._waiter = threading.Thread(target=report_end, name=f"ending-{self.pid}", daemon=True)
+        self._waiter.start()
+        return reading
+
+    def kill_group(self) -> None:
+        if self.guard.returncode is None:  # until `close`, no other group can get the guard's id
+            with suppress(ProcessLookupError, PermissionError):  # macOS raises the latter for a group of zombies
+                os.killpg(self.guard.pid, signal.SIGKILL)
+
+    def close(self) -> None:
+        self.kill_group()
+        super().close()
+        self.guard.wait()
+        if self._waiter is not None:
+            self._waiter.join()
 
 
 @contextmanager
@@ -52,14 +123,26 @@ def spawn(command: Callable[[int], Sequence[str | Path]], *, folder: Path, varia
     The program must pass that descriptor to `die_with_parent` (functions/bootstrap.py).
     """
     with pipes() as made:
-        process = subprocess.Popen(
-            command(made.theirs),
-            cwd=folder,
-            env=variables,
-            stdin=subprocess.DEVNULL,
-            stdout=made.printing,
-            stderr=made.printing,
-            pass_fds=(made.theirs,),
-            start_new_session=True,
+        streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": made.printing, "stderr": made.printing}
+        if not system.PORTABLE:
+            process = subprocess.Popen(
+                command(made.theirs),
+                cwd=folder,
+                env=variables,
+                pass_fds=(made.theirs,),
+                start_new_session=True,
+                **streams,
+            )
+            return Child(process.pid, made.lifeline, made.output, process)
+        # The guard starts first, so that the child is never without it.
+        guard = subprocess.Popen(
+            GUARD, env={}, stdin=made.theirs, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0
         )
-    return Child(process, made.lifeline, made.output)
+        with ExitStack() as undo:
+            undo.callback(guard.wait)
+            undo.callback(guard.kill)
+            process = subprocess.Popen(
+                command(NO_LIFELINE), cwd=folder, env={**NO_PROXY, **variables}, process_group=guard.pid, **streams
+            )
+            undo.pop_all()
+        return GuardedChild(process.pid, made.lifeline, made.output, process, guard)

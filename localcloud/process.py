@@ -17,7 +17,7 @@ from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Final
 
-from localcloud import errors
+from localcloud import errors, system
 from localcloud.accounts import folders
 from localcloud.errors import (
     CloudAlreadyRunning,
@@ -60,7 +60,7 @@ NEEDED: Final = ("awslambdaric", "cheroot", "moto", "psutil")
 class RunningCloud:
     """A running account of a cloud: AWS's APIs at `endpoint`, the web site at `web` (URLs without a final slash).
 
-    `started_at` is the start of its process, in seconds after the machine's boot. `restored` summarises what was restored from the data
+    `started_at` is the start of its process (`localcloud.system.started_at`). `restored` summarises what was restored from the data
     directory, and `failures` lists incomplete stacks, and further accounts that did not start.
     """
 
@@ -118,7 +118,7 @@ def _read(described: Mapping[str, Any], data_dir: Path) -> RunningCloud:
 
 def _runs(cloud: RunningCloud) -> bool:
     """Return whether the cloud's process is running, and not another process with the same id."""
-    return _started_at(cloud.pid) == cloud.started_at
+    return system.started_at(cloud.pid) == cloud.started_at
 
 
 def start(data_dir: Path, *, port: int = DEFAULT_PORT, settings: Settings = DEFAULTS) -> RunningCloud:
@@ -310,6 +310,7 @@ def serve(
     """
     data_dir = data_dir.absolute()
     data_dir.mkdir(parents=True, exist_ok=True)
+    system.allow_many_files()
     with _only_one(data_dir), _signals() as signals, suppress(_Interrupted):
         from localcloud.server import CloudServer, stop_servers, web_server
 
@@ -347,7 +348,7 @@ def _serve(
             os.getpid(),
             server.endpoint,
             data_dir,
-            _started_at(os.getpid()) or 0.0,
+            system.started_at(os.getpid()) or 0.0,
             web.endpoint,
             str(restored),
             restored.failures,
@@ -422,21 +423,6 @@ def _write_pid_file(running: RunningCloud) -> None:
     new = running.data_dir / f"{PID_FILE}.new"
     new.write_text(json.dumps(_described(running)) + "\n")
     new.replace(running.data_dir / PID_FILE)
-
-
-def _started_at(pid: int) -> float | None:
-    """Return the start of a process in seconds after boot, or None if it does not run or is a zombie.
-
-    The wall clock would give another result after it is adjusted.
-    """
-    try:
-        _, _, known = (
-            Path(f"/proc/{pid}/stat").read_text().rpartition(")")
-        )  # the process's name may contain any character
-    except (FileNotFoundError, ProcessLookupError):
-        return None
-    state, *fields = known.split()
-    return None if state == "Z" else int(fields[18]) / os.sysconf("SC_CLK_TCK")
 
 
 def main(arguments: list[str]) -> int:

@@ -1,6 +1,7 @@
 """Drives this machine's Chromium."""
 
 import io
+import os
 import re
 import shutil
 import tempfile
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
 
 #: The programs that are looked for on the PATH, in this order.
 PROGRAMS: Final = ("chromium", "chromium-browser", "google-chrome")
+#: Where macOS has them instead, in /Applications or in the user's folder of that name.
+APPLICATIONS: Final = ("Chromium.app/Contents/MacOS/Chromium", "Google Chrome.app/Contents/MacOS/Google Chrome")
 FRAMES_A_SECOND: Final = 5
 #: Chromium prepares its address bar's menus and a spare process for every context, even without a screen. They take three quarters of a
 #: new context's processor time. A browser ignores names that it does not know.
@@ -26,7 +29,9 @@ UNUSED_FEATURES: Final = ("WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRen
 
 def find_browser() -> str | None:
     """Return the path of a browser on this machine, or None."""
-    return next((path for path in map(shutil.which, PROGRAMS) if path is not None), None)
+    folders = ("/Applications", os.path.expanduser("~/Applications"))  # noqa: PTH111 (`Path.home` fails for a user without one)
+    programs = (*PROGRAMS, *(f"{folder}/{program}" for folder in folders for program in APPLICATIONS))
+    return next((path for path in map(shutil.which, programs) if path is not None), None)
 
 
 def playwright_or_raise() -> None:

@@ -33,7 +33,7 @@ SOURCES: Final = (
     *(f"edgetrain/{package}/**/*.py" for package in (*CODE_PACKAGES, "cdk", "tasks")),
     *("edgetrain/deployment/*.py", "edgetrain/deployment/packaging/*.py"),
     # The engine in C: the layer has the installed library, or one that is built from the sources.
-    *("edgetrain/runtime/native/source/*.[ch]", "edgetrain/runtime/native/libraries/*.so"),
+    *("edgetrain/runtime/native/source/*.[ch]", "edgetrain/runtime/native/libraries/engine-*"),
 )
 #: Packages that affect the templates.
 PACKAGES: Final = ("aws-cdk-lib", "constructs", "cdk-nag")

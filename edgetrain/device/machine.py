@@ -1,6 +1,9 @@
-"""Read the state of this machine from Linux; rounds select clients by it."""
+"""Read the state of this machine from Linux or macOS; rounds select clients by it."""
 
 import os
+import re
+import subprocess
+import sys
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import Final
@@ -11,6 +14,8 @@ from edgetrain.device.conditions import Condition
 SUPPLIES: Final = Path("/sys/class/power_supply")
 #: Linux's state of a battery -> whether the machine is on mains power. `Unknown` says neither.
 CHARGING: Final = {"Charging": True, "Full": True, "Not charging": True, "Discharging": False}
+#: Prints the source of power and the batteries on macOS.
+POWER_REPORT: Final = ("/usr/bin/pmset", "-g", "batt")
 
 
 class Machine:
@@ -22,6 +27,8 @@ class Machine:
 
     def availability(self, examples: int) -> Availability:
         """Return what is known; a machine without a battery reports no battery."""
+        if sys.platform == "darwin" and self._supplies == SUPPLIES:
+            return _availability_of_a_mac(examples)
         levels, charging = [], []
         for battery in self._batteries():
             level = _text(battery / "capacity")
@@ -48,6 +55,14 @@ class Machine:
         for supply in sorted(self._supplies.glob("*")):
             if _text(supply / "type") == "Battery" and _text(supply / "scope") != "Device":
                 yield supply
+
+
+def _availability_of_a_mac(examples: int) -> Availability:
+    report = subprocess.run(POWER_REPORT, capture_output=True, text=True, check=False).stdout
+    level = re.search(r"InternalBattery.*?(\d+)%", report)
+    if level is None:
+        return Availability(examples=examples)
+    return Availability(examples=examples, battery=min(int(level[1]), 100) / 100, charging="'AC Power'" in report)
 
 
 def _text(file: Path) -> str:

@@ -57,6 +57,7 @@ class Contribution:
     round: int
     state: Literal["counted", "late", "refused"] = "counted"
     reason: str = ""
+    #: 0 if no training began.
     num_examples: int = 0
     loss: float | None = None
     #: Uploaded bytes.
@@ -192,7 +193,7 @@ class Trainer:
         )
         state = own.read(notes.append)
         try:
-            update = self._train(ticket, program, base, state, code, until, beats)
+            update = self._train(ticket, program, base, state, code, until, beats, done)
         except (UpdateRefused, StrategyInvalid) as error:
             if self._ledger is None or isinstance(error, UpdateLate):
                 raise
@@ -220,9 +221,11 @@ class Trainer:
         code: bytes,
         until: float,
         beats: Heartbeats,
+        done: Contribution,
     ) -> TrainedUpdate:
         """Train until the work is done or the round is over."""
         x, labels = sample_for(ticket, *self._data.examples(program.spec))
+        done.num_examples = len(x)
 
         def clock() -> float:
             return self._clock() if beats.refused is None else math.inf

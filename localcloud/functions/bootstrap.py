@@ -30,8 +30,10 @@ def die_with_parent(pipe: int) -> None:
     """Have the kernel kill this process group when the pipe's other end closes, for whatever reason.
 
     Unlike PR_SET_PDEATHSIG, this does not depend on the thread that started the process, and includes the processes that the
-    function starts.
+    function starts. A negative descriptor means that another process does this (`localcloud.children.GUARD`).
     """
+    if pipe < 0:
+        return
     fcntl.fcntl(pipe, F_SETSIG, signal.SIGKILL)
     fcntl.fcntl(pipe, fcntl.F_SETOWN, -os.getpgrp())
     fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_ASYNC)

@@ -16,7 +16,6 @@ from typing import Final
 from localcloud import limits
 from localcloud.functions.asynchronous import RETRY_SECONDS, Event, EventQueue
 from localcloud.functions.content import ContentStore
-from localcloud.functions.forking import ForkServers
 from localcloud.functions.interface import FunctionConfiguration, FunctionServices, InvocationError, Result
 from localcloud.functions.invocation import (
     Initialised,
@@ -30,6 +29,7 @@ from localcloud.functions.pool import Pool, PoolClosed
 from localcloud.functions.process import FunctionProcess, Place
 from localcloud.functions.runtime import Runtime, make_runtime
 from localcloud.functions.slots import Closed, Slots
+from localcloud.functions.starting import starter
 from localcloud.runtimes import why_not_here
 from localcloud.settings import PRELOADED
 
@@ -73,7 +73,7 @@ class Executor:
         shutil.rmtree(self._temporary, ignore_errors=True)  # files of a killed process
         self._temporary.mkdir(parents=True)
         self._logs = LogWriter(services.put_log_events)
-        self._servers = ForkServers(preloaded)
+        self._starter = starter(preloaded)
         self._pool: Pool[FunctionProcess] = Pool(idle_per_function=running_at_once)
         self._slots = Slots(running_at_once, self._processor_seconds)
         self._events = EventQueue(self._perform_event, running_at_once, event_retry_seconds)
@@ -154,7 +154,7 @@ class Executor:
         self._events.close()
         for thread in (*self._preparing, self._reaper):
             thread.join()
-        self._servers.close()
+        self._starter.close()
         self._logs.close()
 
     def _perform_event(self, event: Event) -> Result:
@@ -224,7 +224,7 @@ class Executor:
             task=self._content.unpacked(configuration.code_sha256, configuration.read_code),
             opt=self._content.opt(configuration.layers),
             scratch=self._temporary,
-            servers=self._servers,
+            starter=self._starter,
             region=self._region,
             endpoint_url=self._endpoint_url(),
         )

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from localcloud.children import pipes
+from localcloud.children import Tied, pipes
 from localcloud.functions import bootstrap
 from localcloud.functions.pool import PoolClosed
 from localcloud.functions.runtime import Runtime
@@ -27,17 +27,14 @@ LIBRARIES: Final = "LD_LIBRARY_PATH"
 
 
 @dataclass
-class Forked:
-    """A function process, with its lifeline and output as in `localcloud.children.Child`."""
+class Forked(Tied):
+    """A function process that is a child of a fork server."""
 
-    pid: int
-    lifeline: int
-    output: int
     server: "ForkServer"
     _status: int | None = field(default=None, init=False)
 
     def wait(self) -> int:
-        """Return the exit status as `subprocess.Popen.wait` does, after the process has ended."""
+        """Return the exit status, after the process has ended."""
         if self._status is None:
             self._status = self.server.wait(self.pid)
             self.server.needed(-1)

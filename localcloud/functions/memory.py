@@ -7,7 +7,7 @@ from typing import Final
 
 import psutil
 
-from localcloud import limits
+from localcloud import limits, system
 
 #: Seconds between searches for child processes, which read the whole process table.
 FAMILY_SECONDS: Final = 1.0
@@ -36,7 +36,10 @@ class Usage:
         return total
 
     def peak_bytes(self) -> int:
-        """Return the highest measured total, or the process's own peak if that is higher (the kernel records it)."""
+        """Return the highest measured total, or the process's own peak if that is higher (Linux records it)."""
+        if system.PORTABLE:
+            self.resident_bytes()
+            return self.seen_bytes
         try:
             status = self._status.read_bytes()
         except OSError:  # it has ended; the measured maximum remains valid
@@ -64,6 +67,8 @@ class Usage:
 
     def _may_have_children(self) -> bool:
         """Return False if the kernel lists no children of any thread, which is quicker than a search."""
+        if system.PORTABLE:
+            return True
         lists = list(self._tasks.glob("*/children"))  # some kernels have no such files
         try:
             return not lists or any(path.read_bytes() for path in lists)

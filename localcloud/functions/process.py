@@ -8,7 +8,6 @@ import contextlib
 import os
 import select
 import shutil
-import signal
 import tempfile
 import threading
 import time
@@ -22,12 +21,12 @@ import psutil
 
 from localcloud import limits
 from localcloud.functions.environment import environment
-from localcloud.functions.forking import ForkServers
 from localcloud.functions.interface import Credentials, FunctionConfiguration
 from localcloud.functions.logs import Event, ProcessLog
 from localcloud.functions.memory import Usage
 from localcloud.functions.runtime import Runtime
 from localcloud.functions.runtime_api import Call, RuntimeApi
+from localcloud.functions.starting import Starter
 from localcloud.functions.wording import Ending, Outcome
 
 #: Seconds between measurements of memory.
@@ -42,7 +41,7 @@ class Place:
     task: Path
     opt: Path
     scratch: Path
-    servers: ForkServers
+    starter: Starter
     region: str
     endpoint_url: str
 
@@ -95,11 +94,10 @@ class FunctionProcess:
             undo.callback(self._api.close)
             self._scratch = Path(tempfile.mkdtemp(dir=place.scratch, prefix=f"{configuration.name[:32]}-"))
             undo.callback(shutil.rmtree, self._scratch, ignore_errors=True)
-            self._process = place.servers.start(place.runtime, place.opt, self._variables(place, credentials))
-            self._lifeline = self._process.lifeline
-            undo.callback(os.close, self._lifeline)  # closing it kills the process
-            self._exit = os.pidfd_open(self._process.pid)
+            self._process = place.starter.start(place.runtime, place.opt, self._variables(place, credentials))
+            undo.callback(self._process.close)  # which kills the process
             self.usage = Usage(self._process.pid)
+            self._exit = self._process.open_ending()
             undo.pop_all()
         self.log = ProcessLog(
             self._process.output, lambda events: write_log(configuration.log_group, self.log_stream, events)
@@ -149,8 +147,7 @@ class FunctionProcess:
             if self._waited_for:  # the id may belong to another process by now
                 return
             family = [] if self._is_zombie() else self.usage.descendants()
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(self._process.pid, signal.SIGKILL)
+            self._process.kill_group()
             for process in family:
                 with contextlib.suppress(psutil.Error):
                     process.kill()
@@ -162,7 +159,7 @@ class FunctionProcess:
         self.log.close()
         self._api.close()
         os.close(self._exit)
-        os.close(self._lifeline)
+        self._process.close()
         shutil.rmtree(self._scratch, ignore_errors=True)
 
     def _variables(self, place: Place, credentials: Credentials) -> dict[str, str]:

@@ -15,6 +15,7 @@ from importlib import metadata
 from pathlib import Path
 from typing import Final
 
+from localcloud import system
 from localcloud.errors import PackageMissing
 from localcloud.functions.content import appearing_whole
 from localcloud.runtimes import name_of_this_python
@@ -26,6 +27,8 @@ PACKAGES: Final = (
 )
 #: The main program of function processes. It is copied into the environment, which has no package of this project.
 BOOTSTRAP: Final = Path(__file__).with_name("bootstrap.py")
+#: Replaces awslambdaric's compiled module of the same name in the portable runtime.
+CLIENT: Final = Path(__file__).with_name("runtime_client.py")
 
 _creating = threading.Lock()
 
@@ -59,6 +62,8 @@ def make_runtime(folder: Path) -> Runtime:
         PackageMissing: a package is not installed.
     """
     files = _package_files()
+    if system.PORTABLE:
+        files = {path for path in files if not path.name.startswith(f"{CLIENT.stem}.")} | {CLIENT}
     what = [sys.prefix, sys.base_prefix, platform.python_version(), BOOTSTRAP.read_text()]
     key = hashlib.sha256(repr((what, sorted(map(str, files)))).encode()).hexdigest()[:16]
     root = folder / f"{name_of_this_python()}-{key}"

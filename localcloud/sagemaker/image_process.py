@@ -47,9 +47,9 @@ class ImageProcess:
             folder=program.folder,
             variables=program.variables,
         )
-        self._process, self._lifeline = child.process, child.lifeline
+        self._child, self._process = child, child.process
         #: Readable once the process has ended. It is opened before anything can wait for the process and free its id.
-        self._ending = os.pidfd_open(child.process.pid)
+        self._ending = child.open_ending()
         self._log = ProcessLog(child.output, self._printed)
         self._reader = threading.Thread(target=self._read, name=f"container-{self._process.pid}", daemon=True)
         self._reader.start()
@@ -95,11 +95,7 @@ class ImageProcess:
     def kill(self) -> None:
         """Kill the process and all of its child processes."""
         if not self.has_ended():
-            self._kill_group()
-
-    def _kill_group(self) -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGKILL)
+            self._child.kill_group()
 
     def _printed(self, events: Sequence[Event]) -> None:
         self._last = [*self._last, *(text for _, text in events)][-LAST_LINES:]
@@ -112,13 +108,13 @@ class ImageProcess:
             poll.register(stream, select.POLLIN)
         while True:
             if any(descriptor == self._ending for descriptor, _ in poll.poll()):
-                self._kill_group()
+                self._child.kill_group()
                 poll.unregister(self._ending)
             if not self._log.drain():
                 break
         self._log.write()
         self._log.close()
         self._process.wait()
-        for descriptor in (self._ending, self._lifeline):
-            os.close(descriptor)
+        os.close(self._ending)
+        self._child.close()
         self._when_ended()

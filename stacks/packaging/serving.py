@@ -20,7 +20,7 @@ CONTEXT: Final = (
     DOCKERFILE,
     "requirements/serve.lock",
     *("edgetrain/__init__.py", "edgetrain/contracts/*.py", "edgetrain/errors.py", "edgetrain/keys.py"),
-    *("edgetrain/limits.py", "edgetrain/moved.py"),
+    *("edgetrain/limits.py", "edgetrain/moved.py", "edgetrain/support/systems.py"),
     *(
         f"edgetrain/detection/{module}.py"
         for module in ("__init__", "anchors", "boxes", "detections", "pictures", "structure", "suppression")

@@ -1,9 +1,8 @@
-"""The core installation (`pip install .` on a Raspberry Pi) is sufficient for devices. Other commands name the missing extra."""
+"""The core installation (requirements/device.lock) is sufficient for devices. Other commands name the missing extra."""
 
 import os
 import subprocess
 import sys
-import tomllib
 from functools import cache
 from importlib.metadata import packages_distributions, requires
 from pathlib import Path
@@ -16,11 +15,11 @@ from packaging.utils import canonicalize_name
 from edgetrain.support.installation import extra_command
 
 ROOT = Path(__file__).parents[2]
-#: The requirements in the checkout, independently of the installed version.
-DECLARED: list[str] = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
-#: Runs the command line in a Python that has some packages only.
+#: The requirements of a device in the checkout, independently of the installed version.
+DECLARED = (ROOT / "requirements" / "device.in").read_text().split()
 #: A Raspberry Pi with a 64-bit system.
 DEVICE = {"platform_machine": "aarch64", "sys_platform": "linux", "extra": ""}
+#: Runs the command line in a Python that has some packages only.
 RUN = """
 import sys
 absent = set(sys.argv.pop(1).split(","))

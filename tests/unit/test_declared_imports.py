@@ -33,8 +33,8 @@ EXTRAS = {
 OURS = ("edgetrain", "lambdas", "localcloud", "stacks", "training_jobs")
 #: These are installed with boto3 and TensorFlow, in the same release.
 BROUGHT = {"botocore", "keras"}
-#: The platform on which the core installation has only what a device needs.
-DEVICE = {"platform_machine": "aarch64", "sys_platform": "linux"}
+#: The core installation.
+CORE = set((ROOT / "requirements" / "device.in").read_text().split())
 
 
 def owner_of(module: str) -> str:
@@ -48,11 +48,8 @@ def owner_of(module: str) -> str:
 def declared(owner: str) -> set[str]:
     """Return the distributions of the core installation, and of the extras that `owner` may use."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    core = [Requirement(text) for text in project["dependencies"]]
     extras = [Requirement(text) for name in EXTRAS.get(owner, ()) for text in project["optional-dependencies"][name]]
-    return {canonicalize_name(one.name) for one in core if one.marker is None or one.marker.evaluate(DEVICE)} | {
-        canonicalize_name(one.name) for one in extras if one.marker is None or one.marker.evaluate()
-    }
+    return CORE | {canonicalize_name(one.name) for one in extras if one.marker is None or one.marker.evaluate()}
 
 
 def undeclared(graph: grimp.ImportGraph) -> set[tuple[str, str]]:

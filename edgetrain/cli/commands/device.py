@@ -220,11 +220,10 @@ def train(
 
 
 def _tell_round(done: "Contribution") -> None:
+    examples = f"{done.num_examples:,} examples, " if done.num_examples else ""
     loss = "" if done.loss is None else f"loss {scores.decimal(done.loss)}, "
     outcome = done.state if done.state == "counted" else f"{done.state}: {done.reason}"
-    console.result(
-        f"round {done.round} of {done.run_id}: {done.num_examples:,} examples, {loss}{done.sent:,} bytes sent, {outcome}"
-    )
+    console.result(f"round {done.round} of {done.run_id}: {examples}{loss}{done.sent:,} bytes sent, {outcome}")
 
 
 def _tell(name: str, seen: "Seen") -> None:

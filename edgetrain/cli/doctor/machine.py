@@ -3,6 +3,7 @@
 import json
 import os
 import platform
+import re
 import shutil
 import socket
 import subprocess
@@ -18,12 +19,15 @@ from edgetrain.cli.doctor.findings import Finding, fail, ok, warn
 from edgetrain.deployment.node import node_environment
 from edgetrain.deployment.packaging.bytecode import find_compiler, missing_compiler
 from edgetrain.deployment.places import application_dir, is_application, project_dir
-from edgetrain.deployment.targets import AWS_PYTHON
+from edgetrain.deployment.targets import AWS_PYTHON, NEWEST_MANYLINUX
 from edgetrain.errors import EdgetrainError, UsageError
+from edgetrain.runtime.native.library import MACHINES
 from edgetrain.support.installation import extra_command
 
 #: Minor versions of Python 3 (pyproject.toml, README).
 PYTHONS: Final = range(11, 14)
+#: The oldest macOS for which all locked packages have wheels.
+OLDEST_MACOS: Final = (14,)
 #: Free space that a day's work needs, and the minimum for unpacking the application.
 DISK_WANTED, DISK_NEEDED = 2_048 * limits.MIB, 300 * limits.MIB
 #: Package -> its extra, and the feature that needs it.
@@ -36,7 +40,8 @@ PACKAGES: Final = {
 
 
 def of_every_target() -> Iterator[Finding]:
-    """Check Python, its packages, the checkout, Node.js and the CDK's command line."""
+    """Check the system, Python, its packages, the checkout, Node.js and the CDK's command line."""
+    yield _system()
     yield _python()
     yield from _packages()
     yield from _node_and_cdk()
@@ -53,8 +58,8 @@ def of_the_embedded_cloud(data_dir: Path, port: int) -> Iterator[Finding]:
     else:
         yield warn(
             "browser",
-            "no Chromium on the PATH",
-            "only needed for `edgetrain demo-see` and `demo-edge`: install chromium",
+            "neither Chromium nor Chrome was found",
+            "only needed for `edgetrain demo-see` and `demo-edge`: install one of them",
         )
 
 
@@ -85,6 +90,23 @@ def bytecode() -> Finding:
     if compiler is None:
         return warn("bytecode", *missing_compiler(AWS_PYTHON))
     return ok("bytecode", f"Python {compiler.version} compiles the layers ({compiler.python})")
+
+
+def _system() -> Finding:
+    """Check that Edgetrain's packages exist for this system. Windows and Intel Macs are refused before any command starts."""
+    machine = platform.machine()
+    if sys.platform == "darwin":
+        name, version, oldest = "macOS", platform.mac_ver()[0], OLDEST_MACOS
+        found = f"macOS {version} on {machine}"
+    else:
+        (name, version), oldest = platform.libc_ver(), NEWEST_MANYLINUX
+        found = f"Linux on {machine}, " + (f"{name} {version}" if name else "without glibc")
+    if machine not in MACHINES or sys.maxsize < 2**32:
+        return fail("system", found, "use a 64-bit system and Python, on x86-64 or arm64")
+    if name not in {"macOS", "glibc"} or tuple(map(int, re.findall(r"\d+", version))) < oldest:
+        wanted = "macOS" if name == "macOS" else "a Linux with glibc"
+        return fail("system", found, f"use {wanted} {'.'.join(map(str, oldest))} or later")
+    return ok("system", found)
 
 
 def _python() -> Finding:

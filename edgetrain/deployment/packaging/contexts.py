@@ -9,7 +9,7 @@ from typing import Final
 from edgetrain.deployment.packaging.archive import digest
 from edgetrain.deployment.packaging.layers import function_code
 from edgetrain.deployment.sources import sources
-from edgetrain.deployment.targets import Target
+from edgetrain.deployment.targets import Target, aws_target
 
 DOCKERFILE: Final = "training_jobs/Dockerfile"
 #: What the Dockerfile's target `site` needs besides the functions' code.
@@ -27,7 +27,7 @@ def site_context(target: Target, application: Path, requirements: Iterable[str] 
 
     `requirements` are the owner's further packages, as lines for pip.
     """
-    code = function_code(application, "x86_64" if target.name == "aws" else target.architecture)
+    code = function_code(application, aws_target("x86_64") if target.name == "aws" else target)
     own = {OWNERS_REQUIREMENTS: "".join(f"{line}\n" for line in requirements).encode()}
     return cached_folder(application / SITE_CACHE, code | contents(application, SITE_CONTEXT) | own)
 

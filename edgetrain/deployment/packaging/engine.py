@@ -1,27 +1,28 @@
-"""The engine in C (`edgetrain.runtime.native`) for the functions' processors."""
+"""The engine in C (`edgetrain.runtime.native`) for the functions' system and processor."""
 
 import sys
 from pathlib import Path
 from typing import Final
 
+from edgetrain.deployment.targets import Target
 from edgetrain.runtime.native.build import BuildFailed, built
-from edgetrain.runtime.native.library import FOLDER, file_name
-from edgetrain.support.architectures import Architecture
+from edgetrain.runtime.native.library import FOLDER, SYSTEMS, file_name
 
 #: In an application's folder. The installation and the wheel use it, too, so each engine is compiled once.
 CACHE: Final = Path("build", "engines")
 
 
-def engine_library(architecture: Architecture, application: Path) -> Path | None:
-    """Return the library for an architecture, either the installed one, or one that is built into `CACHE`.
+def engine_library(target: Target, application: Path) -> Path | None:
+    """Return the library for a target, either the installed one, or one that is built into `CACHE`.
 
     Return None if neither is possible: functions then train with LiteRT, which is slower.
     """
-    installed = FOLDER / file_name("linux", architecture)
+    system = SYSTEMS[sys.platform] if target.name == "host" else "linux"
+    installed = FOLDER / file_name(system, target.architecture)
     if installed.is_file():
         return installed
     try:
-        return built("linux", architecture, application / CACHE)
+        return built(system, target.architecture, application / CACHE)
     except BuildFailed as error:
         sys.stderr.write(f"edgetrain: functions will train in LiteRT, which is slower: {error}\n")
         return None

@@ -22,7 +22,6 @@ from edgetrain.deployment.packaging.engine import engine_library
 from edgetrain.deployment.packaging.wheels import LayerBuildFailed, install
 from edgetrain.deployment.sources import root_of
 from edgetrain.deployment.targets import Target
-from edgetrain.support.architectures import Architecture
 
 #: The folder of the layers, in an application's folder.
 CACHE: Final = Path("build", "layers")
@@ -58,7 +57,7 @@ RUNTIME_PARTS: Final = (
     "ai_edge_litert/metrics_portable.py",
     "ai_edge_litert/_pywrap_litert_interpreter_wrapper.so",
     "ai_edge_litert/_pywrap_tensorflow_lite_metrics_wrapper.so",
-    "ai_edge_litert/libpywrap_litert_common.so",
+    "ai_edge_litert/libpywrap_litert_common.*",  # .so, or .dylib on macOS
     "pycocotools/*",
     "*.dist-info/*",
 )
@@ -159,7 +158,7 @@ def _wheel_layer(lock: Path, target: Target, cache: Path, keep: tuple[str, ...],
     return archive
 
 
-def function_code(application: Path, architecture: Architecture) -> dict[str, bytes]:
+def function_code(application: Path, target: Target) -> dict[str, bytes]:
     """Return name -> content for the part of `edgetrain` that handlers import, with its engine. Raises `LayerBuildFailed`."""
     root = root_of(application, "edgetrain/") / "edgetrain"
     missing = [name for name in CODE_MODULES if not (root / f"{name}.py").is_file()]
@@ -170,14 +169,14 @@ def function_code(application: Path, architecture: Architecture) -> dict[str, by
     for package in CODE_PACKAGES:
         sources += (root / package).rglob("*.py")
     entries = {f"edgetrain/{path.relative_to(root).as_posix()}": path.read_bytes() for path in sources}
-    engine = engine_library(architecture, application)
+    engine = engine_library(target, application)
     if engine is not None:
         entries[f"edgetrain/runtime/native/libraries/{engine.name}"] = engine.read_bytes()
     return entries
 
 
 def _code_layer(application: Path, target: Target, cache: Path) -> Path:
-    entries = {SITE + name: body for name, body in function_code(application, target.architecture).items()}
+    entries = {SITE + name: body for name, body in function_code(application, target).items()}
     archive = cache / f"code-{_key(digest(entries).encode(), target)}.zip"
     if not archive.exists():
         write_zip(with_bytecode(entries, find_compiler(target.python)), archive)

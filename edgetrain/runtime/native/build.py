@@ -20,6 +20,7 @@ from typing import Final
 
 from edgetrain.runtime.native import matrices
 from edgetrain.runtime.native.library import FOLDER, file_name, library_file
+from edgetrain.support.user_cache import caches_elsewhere, writable_folder
 
 HERE: Final = Path(__file__).parent
 SOURCE: Final = HERE / "source"
@@ -34,7 +35,7 @@ FLAGS: Final = (
 TARGETS: Final = {
     ("linux", "x86_64"): ("x86_64-linux-gnu.2.17", {"v3": "haswell", "v4": "skylake_avx512"}),
     ("linux", "arm64"): ("aarch64-linux-gnu.2.17", {"": "cortex_a72"}),
-    ("macos", "arm64"): ("aarch64-macos", {"": "apple_m1"}),
+    ("macos", "arm64"): ("aarch64-macos.12.0", {"": "apple_m1"}),
 }
 
 
@@ -88,6 +89,21 @@ def built(system: str, machine: str, cache: Path) -> Path:
     return made if made.is_file() else build(system, machine, folder)
 
 
+def built_for_all(cache: Path) -> list[Path]:
+    """Return the libraries of all `TARGETS`. Those that `cache` lacks are built there, or in the user's cache if it cannot be written.
+
+    Raises:
+        BuildFailed: see `build`.
+    """
+    libraries = []
+    for system, machine in TARGETS:
+        try:
+            libraries.append(built(system, machine, cache))
+        except OSError:  # the checkout belongs to another user, or is mounted read-only
+            libraries.append(built(system, machine, writable_folder("engines")))
+    return libraries
+
+
 def install(system: str, machine: str, cache: Path | None, folder: Path = FOLDER) -> Path:
     """Put a library into `folder`. With a `cache`, it is compiled only if its sources have changed.
 
@@ -108,7 +124,8 @@ def _compiler(target: str, *arguments: str) -> list[str]:
 
 
 def _run(command: Sequence[str]) -> None:
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    environment = {**caches_elsewhere({"zig": "ZIG_GLOBAL_CACHE_DIR"}), **os.environ}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
         raise BuildFailed(f"ziglang could not compile the engine: {done.stderr.strip()[-2000:]}")
 

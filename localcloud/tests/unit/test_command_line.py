@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from localcloud import command_line, process
+from localcloud import command_line, process, system
 from localcloud.command_line import main
 from localcloud.errors import CloudDidNotStart, DeploymentFailed
 
@@ -23,7 +23,7 @@ def running(folder):
     data_dir = folder / ".localcloud"
     data_dir.mkdir()
     written = {"pid": os.getpid(), "endpoint": "http://127.0.0.1:4566", "web": "http://127.0.0.1:4567"}
-    written["started_at"] = process._started_at(os.getpid())
+    written["started_at"] = system.started_at(os.getpid())
     (data_dir / process.PID_FILE).write_text(json.dumps(written))
 
 

@@ -4,11 +4,11 @@ import json
 import os
 from pathlib import Path
 
-from localcloud import process
+from localcloud import process, system
 from localcloud.found import running_clouds
 
 
-def test_this_users_clouds_are_found(tmp_path: Path) -> None:
+def test_this_users_clouds_are_found(tmp_path: Path, monkeypatch) -> None:
     clouds = {name: tmp_path / name for name in ("one", "two", "ended")}
     for name, data_dir in clouds.items():
         data_dir.mkdir()
@@ -17,7 +17,7 @@ def test_this_users_clouds_are_found(tmp_path: Path) -> None:
             "pid": pid,
             "endpoint": "http://127.0.0.1:1",
             "web": "",
-            "started_at": process._started_at(os.getpid()),
+            "started_at": system.started_at(os.getpid()),
         }
         (data_dir / process.PID_FILE).write_text(json.dumps(written))
     lines = {
@@ -31,4 +31,5 @@ def test_this_users_clouds_are_found(tmp_path: Path) -> None:
         (tmp_path / "proc" / pid).mkdir(parents=True)
         (tmp_path / "proc" / pid / "cmdline").write_bytes(b"".join(os.fsencode(word) + b"\0" for word in words))
     (tmp_path / "proc" / "6").mkdir()  # a process that is just ending
-    assert [running.data_dir for running in running_clouds(tmp_path / "proc")] == [clouds["one"], clouds["two"]]
+    monkeypatch.setattr(system, "command_lines", lambda: system._command_lines_in(tmp_path / "proc"))
+    assert [running.data_dir for running in running_clouds()] == [clouds["one"], clouds["two"]]

@@ -3,16 +3,13 @@
 import fcntl
 import json
 import os
-import subprocess
-import sys
-import time
 
 import pytest
 
-from localcloud import process
+from localcloud import process, system
 from localcloud.errors import CloudAlreadyRunning
 
-ME = process._started_at(os.getpid())
+ME = system.started_at(os.getpid())
 
 
 def write(folder, **changes):
@@ -31,18 +28,6 @@ def test_a_running_cloud_is_found(tmp_path):
     write(tmp_path)
     running = process.status(tmp_path)
     assert running == process.RunningCloud(os.getpid(), "http://127.0.0.1:1", tmp_path, ME, "http://127.0.0.1:2")
-
-
-def test_a_process_is_known_by_its_start_and_not_by_the_clock():
-    """The clock may change while a cloud runs, by minutes after the machine was suspended."""
-    before = time.clock_gettime(time.CLOCK_BOOTTIME)
-    with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as other:
-        started = process._started_at(other.pid)
-        assert before - 0.1 <= started <= time.clock_gettime(time.CLOCK_BOOTTIME)
-        assert process._started_at(other.pid) == started
-        other.stdin.close()
-        os.waitid(os.P_PID, other.pid, os.WEXITED | os.WNOWAIT)
-        assert process._started_at(other.pid) is None, "it is no more than its exit code"
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import venv
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -131,6 +132,7 @@ def test_it_finds_a_person(container, photograph):
     assert answer.headers["X-Amzn-SageMaker-Custom-Attributes"] == "task=objects;version=1"
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists the files that a process has mapped")
 def test_nothing_of_the_checkout_or_of_tensorflow_is_in_it(image, container, photograph):
     container.invoke(photograph)
     maps = Path(f"/proc/{container.process.pid}/maps").read_text()

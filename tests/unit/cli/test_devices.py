@@ -143,6 +143,8 @@ def test_a_round_is_one_line(edgetrain_, cloud, examples):
     assert late.code == 0, "to come late is no error"
     assert "0 bytes sent, late: " in late.stdout
     assert "the round is over" in late.stdout
+    cloud.open_round(3, requires=("telepathy",))
+    assert "round 3 of run: 0 bytes sent, refused: " in edgetrain_(*train, "--once").stdout, "it has not trained"
 
 
 def test_a_device_with_a_limit_prints_what_it_has_spent_and_stops(edgetrain_, cloud, examples):

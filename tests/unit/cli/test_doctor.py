@@ -248,10 +248,10 @@ def test_this_machine(edgetrain_, tmp_path, monkeypatch) -> None:
     document = documents.DoctorDocument.model_validate(outcome.document)
     levels = {finding.what: finding.level for finding in document.findings}
     assert levels.keys() == {
-        *("python", "packages", "checkout", "node", "cdk", "disk", "data directory", "port", "browser")
+        *("system", "python", "packages", "checkout", "node", "cdk", "disk", "data directory", "port", "browser")
     }
     assert (outcome.code, document.healthy) == (0, True)
-    assert levels["python"] == levels["node"] == levels["data directory"] == "ok"
+    assert levels["system"] == levels["python"] == levels["node"] == levels["data directory"] == "ok"
 
 
 def test_bad_usage() -> None:
@@ -272,6 +272,35 @@ def test_a_data_directory_that_is_a_file(tmp_path) -> None:
     file = tmp_path / "file"
     file.write_text("")
     assert machine._data_dir(file / "below").level == "fail"
+
+
+@pytest.mark.parametrize(
+    ("system", "processor", "version", "remedy"),
+    [
+        ("darwin", "arm64", "14.0", None),
+        ("darwin", "arm64", "13.7.1", "use macOS 14 or later"),
+        ("linux", "aarch64", ("glibc", "2.36"), None),
+        ("linux", "x86_64", ("glibc", "2.26"), "use a Linux with glibc 2.28 or later"),
+        ("linux", "x86_64", ("", ""), "use a Linux with glibc 2.28 or later"),
+        ("linux", "armv7l", ("glibc", "2.36"), "use a 64-bit system and Python, on x86-64 or arm64"),
+    ],
+)
+def test_the_system(monkeypatch, system, processor, version, remedy) -> None:
+    monkeypatch.setattr(sys, "platform", system)
+    asked = SimpleNamespace(machine=lambda: processor, mac_ver=lambda: (version,), libc_ver=lambda: version)
+    monkeypatch.setattr(machine, "platform", asked)
+    finding = machine._system()
+    assert (finding.level, finding.do or None) == ("fail" if remedy else "ok", remedy)
+    assert processor in finding.found
+
+
+def test_chrome_is_found_among_the_applications_of_a_mac(tmp_path, monkeypatch) -> None:
+    chrome = tmp_path / "Applications" / "Google Chrome.app" / "Contents" / "MacOS" / "Google Chrome"
+    chrome.parent.mkdir(parents=True)
+    chrome.touch(0o755)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert "/Applications/" in machine.find_browser()
 
 
 def test_another_python(monkeypatch) -> None:

@@ -13,6 +13,8 @@ from edgetrain.deployment.copies import KEPT, SUMS, cached_application, write_ap
 from edgetrain.errors import UsageError
 
 FILES = {"app.py": b"1", "cdk.json": b"{}", "stacks/edge.py": b"2"}
+#: macOS has only the latter with these options.
+CHECKER = ("shasum", "-a", "256") if sys.platform == "darwin" else ("sha256sum",)
 
 
 @pytest.fixture(autouse=True)
@@ -34,7 +36,7 @@ def test_it_is_written_into_a_new_or_an_empty_folder(tmp_path: Path) -> None:
     for folder in (tmp_path / "new" / "below", tmp_path / "empty"):
         write_application(folder)
         assert found(folder).keys() == FILES.keys()
-        subprocess.run(["sha256sum", "--check", "--strict", SUMS], cwd=folder, check=True, capture_output=True)
+        subprocess.run([*CHECKER, "--check", "--strict", SUMS], cwd=folder, check=True, capture_output=True)
         assert json.loads((folder / "cdk.json").read_text())["app"] == f"{sys.executable} app.py"
 
 

@@ -200,6 +200,24 @@ def test_what_a_battery_tells(tmp_path: Any, status: str, charging: bool | None)
     assert lacking == (Condition.CHARGING if charging is False else None)
 
 
+@pytest.mark.parametrize(
+    ("report", "known"),
+    [
+        (
+            "Now drawing from 'Battery Power'\n -InternalBattery-0 (id=4653155)\t42%; discharging; 3:10 remaining",
+            (0.42, False),
+        ),
+        ("Now drawing from 'AC Power'\n -InternalBattery-0 (id=4653155)\t80%; AC attached; not charging", (0.8, True)),
+        ("Now drawing from 'AC Power'", (None, None)),
+    ],
+)
+def test_what_a_mac_reports(monkeypatch: pytest.MonkeyPatch, report: str, known: tuple[Any, Any]):
+    monkeypatch.setattr("sys.platform", "darwin")
+    monkeypatch.setattr("edgetrain.device.machine.POWER_REPORT", ("echo", report))
+    availability = Machine().availability(5)
+    assert (availability.battery, availability.charging) == known
+
+
 def test_a_machine_without_a_battery_reports_none(tmp_path: Any):
     machine = Machine(tmp_path / "none")
     assert machine.availability(5) == Availability(examples=5)

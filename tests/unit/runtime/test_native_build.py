@@ -1,5 +1,7 @@
 """Install the engine from a cache. The compiler is replaced: the tests of the packaging and of the wheel run it."""
 
+from pathlib import Path
+
 from edgetrain.runtime.native import build
 from edgetrain.runtime.native.library import file_name
 
@@ -23,3 +25,15 @@ def test_a_cached_engine_is_compiled_once_and_replaces_the_installed_one(tmp_pat
         assert loaded.read() == b"old", "a process that uses the old library keeps it"
     assert (installed.read_bytes(), compiled) == (b"new", [("linux", "arm64")])
     assert list(installed.parent.iterdir()) == [installed]
+
+
+def test_a_checkout_that_cannot_be_written_gets_its_engines_from_the_users_cache(tmp_path, monkeypatch):
+    def compiler(command):
+        Path(command[command.index("-o") + 1]).touch()
+
+    monkeypatch.setattr(build, "_run", compiler)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    (tmp_path / "build").touch()  # permissions would not stop root
+    libraries = build.built_for_all(tmp_path / "build" / "engines")
+    assert [library.name for library in libraries] == [file_name(*target) for target in build.TARGETS]
+    assert all(library.is_file() and library.is_relative_to(tmp_path / "cache") for library in libraries)

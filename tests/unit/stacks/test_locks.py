@@ -72,14 +72,20 @@ def test_the_cdks_command_line_is_pinned_below_3() -> None:
 # --- extras
 
 
-def installed_on(machine: str, requirements: list[str]) -> set[str]:
-    """Return the names of the requirements that apply on Linux."""
+#: The supported machines and others, as environment markers describe them.
+WHOLE = [("linux", "x86_64"), ("linux", "aarch64"), ("darwin", "arm64")]
+OTHERS = [("darwin", "x86_64"), ("win32", "AMD64"), ("win32", "ARM64")]
+DEVICE = set((ROOT / "requirements" / "device.in").read_text().split())
+
+
+def installed_on(system: str, machine: str, requirements: list[str]) -> set[str]:
+    """Return the requirements that apply on a machine."""
     wanted = map(Requirement, requirements)
-    linux = {"platform_machine": machine, "sys_platform": "linux"}
+    there = {"platform_machine": machine, "sys_platform": system}
     return {
         str(requirement).partition(";")[0]
         for requirement in wanted
-        if requirement.marker is None or requirement.marker.evaluate(linux)
+        if requirement.marker is None or requirement.marker.evaluate(there)
     }
 
 
@@ -96,25 +102,25 @@ def parts_of(extra: str) -> list[str]:
 
 
 def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
-    core = names(sorted(installed_on("aarch64", PROJECT["dependencies"])))
     programs = {"ai-edge-litert", "boto3", "numpy", "pillow", "pydantic", "rich", "safetensors", "typer"}
     # urllib3 is a dependency of boto3, and `edgetrain detect` and devices use it directly. cryptography verifies the publisher's
     # signatures, PyJWT writes a device's tokens, dateutil reads dates in tables, and tqdm draws the Python API's progress bars.
-    assert core == programs | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tqdm"}
+    assert programs | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tqdm"} == DEVICE
+    assert set(locked(ROOT / "requirements" / "device.lock")) >= DEVICE
 
 
-def test_a_device_on_x86_64_can_install_the_same_packages_as_a_raspberry_pi() -> None:
-    core = names(sorted(installed_on("aarch64", PROJECT["dependencies"])))
-    assert (
-        set((ROOT / "requirements" / "device.in").read_text().split())
-        == core
-        <= set(locked(ROOT / "requirements" / "device.lock"))
-    )
+@pytest.mark.parametrize(("system", "machine"), WHOLE)
+def test_a_supported_machine_installs_the_whole_product(system: str, machine: str) -> None:
+    whole, extras = (installed_on(system, machine, part) for part in (PROJECT["dependencies"], parts_of("all")))
+    assert extras <= whole
+    assert names(sorted(whole - extras)) == DEVICE
 
 
-def test_linux_on_x86_64_installs_the_whole_product() -> None:
-    whole = installed_on("x86_64", PROJECT["dependencies"])
-    assert whole - installed_on("aarch64", PROJECT["dependencies"]) == installed_on("x86_64", parts_of("all"))
+@pytest.mark.parametrize(("system", "machine"), OTHERS)
+def test_another_machine_installs_nothing_that_could_fail(system: str, machine: str) -> None:
+    assert installed_on(system, machine, PROJECT["dependencies"]) == set()
+    building = tomllib.loads((ROOT / "pyproject.toml").read_text())["build-system"]["requires"]
+    assert names(sorted(installed_on(system, machine, building))) == {"hatchling"}
 
 
 def test_each_extra_adds_its_own_part() -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.deployment import uv
-from edgetrain.deployment.packaging import layers, wheels
+from edgetrain.deployment.packaging import engine, layers, wheels
 from edgetrain.deployment.packaging.archive import digest, unpacked_bytes, write_zip
 from edgetrain.deployment.packaging.bytecode import find_compiler, with_bytecode
 from edgetrain.deployment.packaging.layers import ACCOUNTING_PARTS, RUNTIME_PARTS, build_layers, slim
@@ -159,6 +159,16 @@ def test_a_layer_has_the_files_that_imports_need(installs: Installs, tmp_path: P
     assert "python/numpy/core.py" not in names(archives.accounting)
     layers = ["dependencies", "runtime", "pictures", "signatures", "accounting", "site"]
     assert [lock for lock, _ in installs.asked] == [f"layer-{name}.lock" for name in layers]
+
+
+def test_on_a_mac_only_the_embedded_cloud_gets_its_engine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("engine-linux-arm64.so", "engine-macos-arm64.dylib"):
+        (tmp_path / name).touch()
+    monkeypatch.setattr(engine, "FOLDER", tmp_path)
+    monkeypatch.setattr("sys.platform", "darwin")
+    monkeypatch.setattr("platform.machine", lambda: "arm64")
+    assert engine.engine_library(host_target(), PROJECT).name == "engine-macos-arm64.dylib"
+    assert engine.engine_library(aws_target("arm64"), PROJECT).name == "engine-linux-arm64.so"
 
 
 def test_licences_and_tags_stay() -> None:

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from localcloud import limits
+from localcloud import limits, system
 from localcloud.functions import InvocationError
 from localcloud.tests.integration.functions.deployed import Deployment
 
@@ -138,6 +138,7 @@ def test_more_memory_than_there_is(deployment: Deployment, name: str, deed: str)
     assert "Memory Size: 128 MB\tMax Memory Used: 128 MB" in deployment.log(name)[-1]
 
 
+@pytest.mark.skipif(system.PORTABLE, reason="only Linux records the peak between two measurements")
 def test_more_memory_than_there_is_between_two_looks(deployment: Deployment) -> None:
     deployment.deploy("hoards-briefly", "def handler(event, context):\n    len(b'x' * (event << 20))\n", memory_mb=64)
     deployment.answer("hoards-briefly", 1)

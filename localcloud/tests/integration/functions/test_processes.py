@@ -12,21 +12,23 @@ from pathlib import Path
 import psutil
 import pytest
 
+from localcloud import system
 from localcloud.functions import Executor, InvocationError
 from localcloud.functions.process import FunctionProcess
 from localcloud.tests.integration.functions.deployed import REGION, Deployment, SmallCloud, layer
+from localcloud.tests.mechanisms import BOTH, needs_forks
 from localcloud.tests.waiting import eventually
 
 PID = "import os\n\ndef handler(event, context):\n    return os.getpid()\n"
 PARENT_PID = "import os\n\ndef handler(event, context):\n    return os.getppid()\n"
 WAITS = """
-import os, pathlib, signal, subprocess, time
+import ctypes, os, pathlib, signal, subprocess
 
 def handler(event, context):
     signal.signal(signal.SIGIO, signal.SIG_IGN)
     child = subprocess.Popen(["sleep", "600"], start_new_session=bool(event.get("apart")))
     pathlib.Path(event["pids"]).write_text(f"{os.getpid()} {child.pid}")
-    time.sleep(600)
+    ctypes.PyDLL(None).sleep(600)  # with the interpreter's lock, so that no other thread runs
 """
 PARENT = """
 import json, os, sys, threading, pathlib
@@ -98,6 +100,7 @@ def test_a_function_that_cannot_be_prepared_fails_when_invoked(
     assert deployment.failure("fails-to-load")["errorMessage"] == "no table"
 
 
+@needs_forks
 def test_functions_with_the_same_layers_are_forks_of_one_process(deployment: Deployment) -> None:
     result = layer({"python/said.py": "WORD = 'here'\n"})
     for name in ("fork-1", "fork-2"):
@@ -107,6 +110,7 @@ def test_functions_with_the_same_layers_are_forks_of_one_process(deployment: Dep
     assert first == second != third, "what Python reads as it starts is the function's own"
 
 
+@needs_forks
 def test_a_fork_server_that_was_killed_is_replaced(deployment: Deployment) -> None:
     old = deployment.deploy("orphan", PARENT_PID)
     server = deployment.answer("orphan")
@@ -117,6 +121,7 @@ def test_a_fork_server_that_was_killed_is_replaced(deployment: Deployment) -> No
     assert deployment.answer("orphan") not in {server, 1}
 
 
+@needs_forks
 def test_an_unused_fork_server_ends(deployment: Deployment) -> None:
     servers = []
     for number in (1, 2):
@@ -226,7 +231,11 @@ def test_functions_that_wait_for_functions(tmp_path: Path, deployment: Deploymen
             future.result()
 
 
-def test_closing_ends_every_process_and_every_invocation(tmp_path: Path) -> None:
+@pytest.mark.parametrize("portable", BOTH)
+def test_closing_ends_every_process_and_every_invocation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, portable: bool
+) -> None:
+    monkeypatch.setattr(system, "PORTABLE", portable)
     cloud = SmallCloud()
     cloud.deploy("waits", WAITS)
     cloud.deploy("idle", PID)
@@ -254,7 +263,9 @@ def test_closing_ends_every_process_and_every_invocation(tmp_path: Path) -> None
         small.invoke("idle")
 
 
-def test_nothing_is_left_when_we_are_killed(tmp_path: Path) -> None:
+@pytest.mark.parametrize("portable", BOTH)
+def test_nothing_is_left_when_we_are_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, portable: bool) -> None:
+    monkeypatch.setenv(system.VARIABLE, str(int(portable)))
     parent = subprocess.Popen([sys.executable, "-c", PARENT, tmp_path], cwd=Path(__file__).parents[3])
     try:
         left = eventually(lambda: pids(tmp_path / "pids"), "the function runs")

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from localcloud import system
 from localcloud.tests.integration.functions.conftest import ENDPOINT
 from localcloud.tests.integration.functions.deployed import ACCOUNT, REGION, Deployment, layer
 
@@ -146,6 +147,7 @@ def test_the_variables_are_only_those_of_lambda(deployment: Deployment, monkeypa
             "LC_CTYPE",
         ),
         *("MKL_NUM_THREADS", "PATH", "PYTHONPATH", "TMPDIR"),
+        *(("no_proxy", "__CF_USER_TEXT_ENCODING") if system.PORTABLE else ()),  # macOS sets the latter
     }
     assert (function.role_arn, "variables") in deployment.cloud.assumed
 

@@ -1,0 +1,94 @@
+"""The switch between Linux's mechanisms and portable ones, which macOS needs (docs/adr/0035), and queries about processes in both.
+
+| purpose | Linux | portable |
+| --- | --- | --- |
+| find a cloud's process (here) | /proc | psutil |
+| notice the end of a child (`children`) | `pidfd_open` | a waiting thread |
+| end children with the cloud (`children`) | `F_SETSIG` | a shell in each process group |
+| start a function (`functions.starting`) | a fork server | a new interpreter |
+| reach the Runtime API (`functions.runtime`) | AWS's compiled client | `functions.runtime_client` |
+"""
+
+import os
+import sys
+from collections.abc import Iterator
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Final
+
+#: Set to 1, this variable selects the portable mechanisms on Linux, too.
+VARIABLE: Final = "LOCALCLOUD_PORTABLE"
+PORTABLE: Final = sys.platform != "linux" or os.environ.get(VARIABLE, "") not in {"", "0"}
+PROCESSES: Final = Path("/proc")
+#: The number of files that a process may open on macOS at most. Its default of 256 is enough for about 30 function processes.
+OPEN_FILES: Final = 10_240
+
+
+def started_at(pid: int) -> float | None:
+    """Return the start of a process as the kernel has recorded it, or None if it does not run or is a zombie.
+
+    The value stays the same when the clock is adjusted. On Linux both mechanisms return the same seconds after boot.
+    """
+    if PORTABLE:
+        return _started_at_by_psutil(pid)
+    try:
+        # The process's name may contain any character.
+        _, _, known = (PROCESSES / str(pid) / "stat").read_text().rpartition(")")
+    except (FileNotFoundError, ProcessLookupError):
+        return None
+    state, *fields = known.split()
+    return None if state == "Z" else int(fields[18]) / os.sysconf("SC_CLK_TCK")
+
+
+def _started_at_by_psutil(pid: int) -> float | None:
+    import psutil
+
+    try:
+        process = psutil.Process(pid)
+        if process.status() == psutil.STATUS_ZOMBIE:
+            return None
+        # psutil identifies processes by this value. Its public `create_time` follows the clock.
+        return float(process._proc.create_time(monotonic=True))  # type: ignore[attr-defined]
+    except (psutil.Error, ValueError):  # the latter for a negative id
+        return None
+
+
+def command_lines() -> Iterator[list[str]]:
+    """Return the command lines of this user's processes."""
+    return _command_lines_by_psutil() if PORTABLE else _command_lines_in(PROCESSES)
+
+
+def _command_lines_in(processes: Path) -> Iterator[list[str]]:
+    for folder in processes.glob("[0-9]*"):
+        try:
+            if folder.stat().st_uid != os.getuid():
+                continue
+            words = (folder / "cmdline").read_bytes().split(b"\0")
+        except OSError:  # the process has ended in the meantime
+            continue
+        yield [os.fsdecode(word) for word in words]
+
+
+def _command_lines_by_psutil() -> Iterator[list[str]]:
+    if find_spec("psutil") is None:  # a device's installation, which cannot start a cloud
+        return
+    import psutil
+
+    for process in psutil.process_iter():
+        try:
+            if process.uids().effective != os.getuid():
+                continue
+            words = process.cmdline()
+        except psutil.Error:  # the process has ended in the meantime, or is protected
+            continue
+        yield words
+
+
+def allow_many_files() -> None:
+    """Raise this process's limit of open files to `OPEN_FILES`, as far as the system allows it."""
+    import resource
+
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
+    if PORTABLE and soft != resource.RLIM_INFINITY and soft < wanted:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
