@@ -1,13 +1,4 @@
-"""The switch between Linux's mechanisms and portable ones, which macOS needs (docs/adr/0035), and queries about processes in both.
-
-| purpose | Linux | portable |
-| --- | --- | --- |
-| find a cloud's process (here) | /proc | psutil |
-| notice the end of a child (`children`) | `pidfd_open` | a waiting thread |
-| end children with the cloud (`children`) | `F_SETSIG` | a shell in each process group |
-| start a function (`functions.starting`) | a fork server | a new interpreter |
-| reach the Runtime API (`functions.runtime`) | AWS's compiled client | `functions.runtime_client` |
-"""
+"""The switch between Linux's mechanisms and portable ones, which macOS needs (docs/adr/0035), and queries about processes in both."""
 
 import os
 import sys

@@ -44,7 +44,8 @@ def test_one_sentence_says_what_works(system: str, code: str, words: list[str]) 
     done = python(SYSTEMS[system] + code, *words)
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == (
-        f"Edgetrain does not run on {system}: it runs on Linux (on Windows: in WSL2), and on Macs with Apple silicon and a Python for arm64.\n"
+        f"Edgetrain does not run on {system}: it runs on Linux (on Windows: in WSL2),"
+        " and on Macs with Apple silicon and a Python for arm64.\n"
     )
 
 

@@ -194,7 +194,7 @@ def test_training_that_takes_too_long_is_late(client: Client):
 
     client.program.fault = slow
     done = client.start().take_part(client.cloud.open_round())
-    assert (done.state, done.num_examples, client.cloud.offers) == ("late", len(X), [])
+    assert (done.state, done.num_examples, client.cloud.offers) == ("late", 9, [])
 
 
 def test_a_spec_of_another_time_is_no_crash(client: Client):

@@ -130,6 +130,7 @@ def test_the_installers_reason_is_ours(
     lock = tmp_path / "some.lock"
     lock.write_text("a-package-of-nobody==1.0 --hash=sha256:" + "0" * 64 + "\n")
     monkeypatch.setattr(uv, "is_installed", lambda: has_uv)
+    monkeypatch.setattr(uv, "pip_options", uv.pip_options.__wrapped__)  # later tests must not get these from its cache
     monkeypatch.setenv("UV_OFFLINE", "1")
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", "")
