@@ -19,7 +19,7 @@ function licences(): Plugin {
 }
 
 /** Files that are loaded on demand. The service worker does not store them. */
-const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences)[^/]*$/;
+const ON_DEMAND = /(^|\/)(litert_wasm|worker|licences|console)[^/]*$/;
 const PUBLIC = new URL("public/", import.meta.url);
 
 /** Insert the list of the page's files and the build's id into the service worker. */

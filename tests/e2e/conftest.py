@@ -54,8 +54,8 @@ Open = Callable[..., TestedPage]
 
 @dataclass(frozen=True)
 class Site:
-    """The published web app and its users, all with `PASSWORD`: `person`, `reviewer`, who may review, and `admin`, who may start and
-    stop runs.
+    """The published web app and its users, all with `PASSWORD`: `person`, `reviewer`, who may review, `admin`, who may start and
+    stop runs, and `operator`, who may also release models and manage devices and sites.
     """
 
     api: DeployedApi
@@ -63,6 +63,7 @@ class Site:
     person: str
     reviewer: str = "rosa"
     admin: str = "noor"
+    operator: str = "otto"
 
 
 @pytest.fixture(scope="session")
@@ -74,6 +75,7 @@ def site(api: DeployedApi) -> Site:
     invite(connect_sign_in(connection), "ada", email=person, password=PASSWORD)
     invite(connect_sign_in(connection), made.reviewer, password=PASSWORD, groups=["reviewers"])
     invite(connect_sign_in(connection), made.admin, password=PASSWORD, groups=["admins"])
+    invite(connect_sign_in(connection), made.operator, password=PASSWORD, groups=["operators"])
     return made
 
 

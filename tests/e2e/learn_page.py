@@ -1,4 +1,4 @@
-"""Helpers for tests of the Learn view."""
+"""Helpers for tests of the tab Handwriting."""
 
 from typing import Any
 

@@ -6,7 +6,7 @@ from playwright.sync_api import Page, expect
 from tests.e2e.conftest import PASSWORD
 
 #: More than the number of focusable elements on the page.
-MOST_STOPS = 30
+MOST_STOPS = 60
 
 
 @pytest.fixture(params=["light", "dark"])
@@ -73,7 +73,7 @@ def test_drawing_and_learning_by_keyboard(learner, see):
     """Draw a line, label it, save it, and take part in a round, without a mouse."""
     tab = see(person=learner).page
     keys = tab.keyboard
-    tab_to(tab, tab.get_by_role("link", name="Learn"))
+    tab_to(tab, tab.get_by_role("link", name="Handwriting"))
     keys.press("Enter")
     tab_to(tab, tab.get_by_role("application", name="Pad"))
     keys.press("Space")
@@ -88,6 +88,30 @@ def test_drawing_and_learning_by_keyboard(learner, see):
     tab_to(tab, tab.get_by_role("button", name="Learn with others"))
     keys.press("Enter")
     expect(tab.get_by_role("button", name="Stop learning")).to_be_focused()
+
+
+def test_starting_a_run_by_keyboard(site, see, player):
+    """The focus moves to the heading of each new view, and a dialog returns it. (test_fleet.py revokes a device by keyboard.)"""
+    assert player.federation
+    tab = see(person=site.admin).page
+    keys = tab.keyboard
+    for name in ("Runs", "Start a run"):
+        tab_to(tab, tab.get_by_role("link", name=name, exact=True))
+        keys.press("Enter")
+    expect(tab.get_by_role("heading", name="Start a run")).to_be_focused()
+    tab_to(tab, tab.get_by_label("Task", exact=True))
+    keys.type("digits")
+    tab_to(tab, tab.get_by_label("Rounds", exact=True))
+    keys.type("7")
+    keys.press("Enter")
+    expect(
+        tab.get_by_role("dialog", name="Train digits for 7 rounds?").get_by_role("button", name="Start the run")
+    ).to_be_focused()
+    keys.press("Escape")
+    expect(tab.get_by_label("Rounds", exact=True)).to_be_focused()
+    tab.get_by_role("link", name="Skip to the content").press("Enter")
+    expect(tab.get_by_role("main")).to_be_focused()
+    assert tab.url.endswith("#new-run")
 
 
 def test_the_focus_can_be_seen(visit, scheme):

@@ -151,10 +151,12 @@ def test_a_reviewer_corrects_accepts_and_rejects(correcting, see, site, store):
     page.correct()
     page.page.get_by_role("button", name="Nothing here").click()
     send(page)
-    assert page.page.get_by_role("link", name="Review").count() == 0, "who may not review is not led there"
+    assert page.page.get_by_role("link", name="Feedback", exact=True).count() == 0, (
+        "who may not review is not led there"
+    )
 
     judge = see(person=site.reviewer)
-    judge.page.get_by_role("link", name="Review").click()
+    judge.page.get_by_role("link", name="Feedback", exact=True).click()
     for _ in range(2):
         judge.status.filter(has_text="Sent by a person on").wait_for()
         if "no objects" in judge.status.inner_text():
@@ -172,7 +174,7 @@ def test_two_reviewers(correcting, see, site, store, watch):
     page = correcting()
     send(page)
     judge = see(person=site.reviewer)
-    judge.page.get_by_role("link", name="Review").click()
+    judge.page.get_by_role("link", name="Feedback", exact=True).click()
     judge.status.filter(has_text="Sent by a person on").wait_for()
     row = only(store)
     store.review(TASK, row.id, "ACCEPTED", reviewed_at="2026-01-01T00:00:00+00:00")
@@ -188,13 +190,13 @@ def test_the_page_for_reviewers_is_not_found_for_others(see, site):
     page = see()
     page.page.goto(f"{site.url}/#review")
     page.page.reload()
-    expect(page.page.get_by_role("button", name="Use the camera")).to_be_visible()
+    expect(page.page.get_by_role("list", name="What you can do")).to_be_visible()
 
 
 def test_nothing_is_cut_off_on_the_narrowest_screen(correcting, site):
     """The width is 320 CSS pixels, with the additional link for reviewers."""
     page = correcting(person=site.reviewer, viewport={"width": 320, "height": 640})
     assert page.page.evaluate("() => document.documentElement.scrollWidth") <= 320
-    page.page.get_by_role("link", name="Review").click()
+    page.page.get_by_role("link", name="Feedback", exact=True).click()
     page.status.filter(has_not_text="Looking").wait_for()
     assert page.page.evaluate("() => document.documentElement.scrollWidth") <= 320

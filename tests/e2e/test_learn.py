@@ -1,5 +1,6 @@
 """Browsers, functions and a device train in the same rounds. The browsers' drawings never leave them."""
 
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -81,6 +82,11 @@ def test_two_browsers_a_device_and_six_functions(
     assert (verdict.findings, len(verdict.rounds)) == ((), ROUNDS)
     for page in pages:
         expect(page.page.get_by_text(f"Round {ROUNDS}: your update counts")).to_be_visible()
+        expect(page.guess).to_contain_text(
+            f"After your training in round {ROUNDS}, the model reads your last drawing as"
+        )
+        expect(page.page.get_by_text(f"Your training in round {ROUNDS} changed")).to_be_visible()
+        expect(page.drawings.filter(has_text=re.compile(r"\d [✓✗]"))).to_have_count(8)
     first, last = (sum(page.known(number) for page in pages) for number in (1, ROUNDS))
     assert last > first, "the model reads more of their drawings"
     for page, kind in zip(pages, SCREENS, strict=True):

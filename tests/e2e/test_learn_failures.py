@@ -1,6 +1,7 @@
 """Problems during a round: the browser continues to take part, and the drawings are kept."""
 
 import json
+import re
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -73,6 +74,7 @@ def test_a_session_that_ends_while_one_draws(
     tab.sign_in(learner, PASSWORD)
     page = LearnPage(tab.page)
     page.draw("1")
+    expect(page.guess).to_contain_text(re.compile("reads|No model"))  # the guess has made its requests
     kept = json.loads(page.page.evaluate(f"() => sessionStorage.getItem('{TOKENS}')"))
     sign_in = requests.get(f"{site.url}/config.json", timeout=60).json()["signIn"]
     revoked = {"client_id": sign_in["clientId"], "token": kept["refresh"]}

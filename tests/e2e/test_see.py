@@ -15,7 +15,7 @@ def test_sign_in_take_a_picture_sign_out(site, visit):
     """Use the real sign-in page, and a camera that shows a photograph of a person."""
     page = visit()
     page.sign_in(site.person, PASSWORD)
-    assert page.page.url == page.url  # the URL has neither code nor state
+    assert page.page.url == f"{page.url}#detection"  # the URL has neither code nor state
     page.use_camera()
     page.take()
     assert page.wait_until_found().startswith("Found: person")

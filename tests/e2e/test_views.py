@@ -1,6 +1,7 @@
 """Each view on phone and desktop, in light and dark mode: no findings from axe. Screenshots are in build/e2e/."""
 
 import json
+import re
 from dataclasses import dataclass, field
 
 import pytest
@@ -8,8 +9,9 @@ from PIL import Image
 from playwright.sync_api import Page, expect
 
 from edgetrain.cli.demos.learn_page import LearnPage
+from edgetrain.cli.demos.see_page import open_tab
 from tests.e2e.conftest import SCREENS
-from tests.e2e.watch_page import WatchPage
+from tests.e2e.runs_page import RunsPage
 from tests.session_cloud import PROJECT
 from tests.slow import slow_except
 
@@ -103,16 +105,37 @@ def test_every_view(site, visit, see, pictures, screen):
     learn = LearnPage(page.page)
     learn.draw("4")
     learn.draw("2")
+    expect(learn.guess).to_contain_text(re.compile(r"Version \d+ of the model reads your last drawing as"))
     look.at("learn", page.page)
-    watch = WatchPage(see(person=site.admin, **options).page)
-    watch.run("seen").click()
-    watch.says("Finished after 4 rounds")
-    look.at("watch", watch.page)
 
     judge = see(person=site.reviewer, **options)
-    judge.page.get_by_role("link", name="Review").click()
+    judge.page.get_by_role("link", name="Feedback", exact=True).click()
     judge.status.filter(has_text="Sent by").wait_for()
     look.at("review", judge.page)
+    assert {view: broken for view, broken in look.found.items() if broken} == {}
+
+
+@pytest.mark.usefixtures("run")
+@pytest.mark.parametrize("screen", slow_except(SCREENS, "phone"))
+def test_the_views_of_runs_and_models(site, see, screen):
+    """test_fleet.py looks at devices and sites."""
+    look = Looking(screen)
+    tab = see(person=site.operator, **SCREENS[screen]).page
+    tab.get_by_role("link", name="Edgetrain").click()
+    look.at("overview", tab)
+    runs = RunsPage(tab)
+    tab.locator("#compared figure").first.wait_for()
+    look.at("runs", tab)
+    runs.run("seen").click()
+    tab.get_by_role("heading", name="Settings").wait_for()
+    look.at("run", tab)
+    runs.list()
+    runs.fill(Differential_privacy="privacy")
+    expect(runs.estimate).to_contain_text("epsilon")
+    look.at("new-run", tab)
+    open_tab(tab, "Models")
+    tab.get_by_role("table", name="Versions").wait_for()
+    look.at("models", tab)
     assert {view: broken for view, broken in look.found.items() if broken} == {}
 
 

@@ -181,6 +181,16 @@ export class Api {
     });
   }
 
+  /** Fetch the newest published version of each task that has one. */
+  async newestVersions(): Promise<ReadonlyMap<string, number>> {
+    const { body } = await this.call("/models");
+    return parseResponse(() => {
+      const models = list(fields(body, "answer")["models"], "models").map((model) => fields(model, "model"));
+      const published = models.filter(({ newest }) => newest !== null);
+      return new Map(published.map(({ task, newest }) => [text(task, "task"), number(newest, "newest")]));
+    });
+  }
+
   async latestVersion(task: string): Promise<number> {
     const { body } = await this.call(`/models/${encodeURIComponent(task)}/latest`);
     return parseResponse(() => number(fields(body, "answer")["version"], "version"));

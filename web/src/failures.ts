@@ -21,6 +21,10 @@ export type FailureKind =
   | "not-a-contributor"
   | "not-a-reviewer"
   | "not-an-admin"
+  | "not-an-operator"
+  | "change-refused"
+  | "worse-than-constant"
+  | "promotion-failed"
   | "run-gone"
   | "run-refused"
   | "already-reviewed"
@@ -40,6 +44,7 @@ export type FailureKind =
   | "device-failed"
   | "no-drawings"
   | "no-handwriting"
+  | "no-guess"
   | "set-aside"
   | "too-many-browsers"
   | "update-late"
@@ -116,9 +121,16 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain("Only reviewers may do this. Whoever runs this service can make you one; then sign out and in again."),
   "not-an-admin": () =>
     plain("Only administrators may do this. Whoever runs this service can make you one; then sign out and in again."),
-  "run-gone": () => plain("This run no longer exists. Choose another one."),
+  "not-an-operator": () =>
+    plain("Only operators may do this. Whoever runs this service can make you one; then sign out and in again."),
+  "change-refused": ({ detail }) =>
+    plain(detail ? `The service refused this: ${sentence(detail)}` : "The service refused this."),
+  "worse-than-constant": ({ detail }) =>
+    plain(`This version is worse than a constant answer${detail ? `: ${sentence(detail)}` : "."}`),
+  "promotion-failed": ({ detail }) => plain(`The promotion failed${detail ? `: ${sentence(detail)}` : "."}`),
+  "run-gone": () => plain("There is no such run. Choose one from the list of runs."),
   "run-refused": ({ detail }) =>
-    plain(detail ? `The service refused the run: ${sentence(detail)}` : "The service refused the run."),
+    plain(detail ? `The service refuses this run: ${sentence(detail)}` : "The service refuses this run."),
   "already-reviewed": () => plain("Another reviewer has already decided about this picture. Skip it."),
   "feedback-gone": () => plain("This correction no longer exists. Skip it."),
   "picture-gone": () => retry("The picture of this correction cannot be read. Try the next one."),
@@ -142,8 +154,9 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     retry("The program that runs models did not start on this device. Check the connection and try again."),
   "device-failed": () =>
     retry("The model stopped working on this device. Try again, or switch it off: the service does not need it."),
-  "no-drawings": () => plain("There are no drawings yet. Draw some letters first."),
+  "no-drawings": () => plain("There are no drawings yet. Draw and save some first."),
   "no-handwriting": () => plain("This service has no model for handwriting yet. Whoever runs it can add one."),
+  "no-guess": () => plain("This model cannot guess in this browser. You can still draw, and take part in a round."),
   "set-aside": () =>
     plain(
       "This browser is suspended, because too many of its updates in a row were refused. Whoever runs this service can lift the suspension.",

@@ -1,20 +1,20 @@
 /** Starts the app: its settings, the user's session, and its places. */
 
 import { Api } from "./api";
-import { readConfig } from "./config";
+import { type Config, readConfig } from "./config";
+import type { Context } from "./console/screen";
 import { Detectors } from "./detectors";
-import { failureOf } from "./failures";
+import { failureOf, networkFailure } from "./failures";
 import { Learn } from "./learn/learn";
+import type { PlaceName } from "./links";
 import { block, button } from "./page/elements";
 import { Notice } from "./page/notice";
-import { Places } from "./places";
+import { type Place, Places } from "./places";
 import { Review } from "./review";
 import { See } from "./see";
+import { rightsOf } from "./signin/rights";
 import { Session } from "./signin/session";
-import { Watch } from "./watch/watch";
 
-/** Groups of the user pool whose members may review or start runs (`edgetrain/contracts/feedback.py`, `run_input.py`). */
-const [REVIEWERS, ADMINS] = ["reviewers", "admins"];
 /** Storage key of the place that was shown before sign-in. */
 const PLACE = "edgetrain.place";
 
@@ -49,34 +49,66 @@ async function start(): Promise<void> {
     await finishSignIn(session, notice);
     const signedIn = session.signedIn;
     block("welcome").hidden = signedIn;
-    block("workbench").hidden = !signedIn;
     button("sign-out").hidden = !signedIn;
-    const places = new Places();
     const api = new Api(config.apiUrl, session);
-    const see = signedIn ? new See(new Detectors(config.tasks, api, localStorage), api, notice) : null;
-    places.add({ name: "see", title: "Detect objects in a picture", left: () => see?.leave() });
-    const learn = new Learn(api, notice);
-    places.add({ name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() });
-    if (signedIn) {
-      const watch = new Watch(api, notice, session.groups.includes(ADMINS));
-      places.add({
-        name: "watch",
-        title: "Federated runs",
-        entered: () => watch.enter(),
-        left: () => watch.leave(),
-      });
-    }
-    if (session.groups.includes(REVIEWERS)) {
-      const review = new Review(config.tasks, api, notice);
-      places.add({
-        name: "review",
-        title: "Review corrected pictures",
-        entered: () => void review.open(),
-      });
-    }
+    const learn = new Learn(api, notice, signedIn);
+    new Places([
+      { name: "home", title: "Federated training" },
+      { name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() },
+      ...(signedIn ? placesFor(config, { api, notice, rights: rightsOf(session.groups) }) : []),
+    ]);
   } catch (error) {
     notice.show(failureOf(error), () => location.reload());
   }
+}
+
+/** Return the places that a signed-in user may use. */
+function placesFor({ tasks }: Config, context: Context): readonly Place[] {
+  const { api, notice, rights } = context;
+  let see: See | undefined;
+  const places: Place[] = [
+    consolePlace("watch", "Runs", context),
+    consolePlace("models", "Models", context),
+    {
+      name: "see",
+      title: "Detect objects in a picture",
+      entered: () => {
+        see ??= new See(new Detectors(tasks, api, localStorage), api, notice);
+      },
+      left: () => see?.leave(),
+    },
+  ];
+  if (rights.operates) {
+    places.push(consolePlace("devices", "Devices", context), consolePlace("sites", "Sites", context));
+  }
+  if (rights.reviews) {
+    const review = new Review(tasks, api, notice);
+    places.push({ name: "review", title: "Review corrected pictures", entered: () => void review.open() });
+  }
+  return places;
+}
+
+/** Return a place of the console, whose code is loaded when it is first needed. */
+function consolePlace(name: PlaceName, title: string, context: Context): Place {
+  let visit = new AbortController();
+  return {
+    name,
+    title,
+    entered: (link) => {
+      visit = new AbortController();
+      const { signal } = visit;
+      import("./console/console").then(
+        ({ open }) => (signal.aborted ? undefined : open(link, context, signal)),
+        // Browsers remember an import that has failed, so only a reload tries again.
+        (error: unknown) => context.notice.show(networkFailure(error, navigator.onLine), () => location.reload()),
+      );
+    },
+    left: () => {
+      visit.abort();
+      context.notice.clear();
+      block(`at-${name}`).replaceChildren();
+    },
+  };
 }
 
 /** Complete a sign-in if the URL has a code or an error from the sign-in page, and remove both from the URL. */

@@ -1,51 +1,58 @@
-/** The app's places (See, Learn, Watch, Review), with their links at the top. The URL determines which one is shown. */
+/** The app's places, with their tabs at the top and their cards on the first screen. The URL determines which one is shown. */
 
-import { block, element } from "./page/elements";
+import { type Link, type PlaceName, parseLink } from "./links";
+import { block } from "./page/elements";
 
 export interface Place {
-  /** Part of the ids of its link (`to-NAME`) and its section (`at-NAME`), and of its URL (`#NAME`). */
-  readonly name: "see" | "learn" | "watch" | "review";
+  readonly name: PlaceName;
   readonly title: string;
-  /** Called each time that the place is opened. */
-  readonly entered?: () => void;
-  /** Called each time that the user goes to another place. */
+  /** Called each time that a link to the place is opened. */
+  readonly entered?: (link: Link) => void;
+  /** Called each time that the user opens another link. */
   readonly left?: () => void;
 }
 
 export class Places {
-  readonly #title = block("title");
-  readonly #open: Place[] = [];
   #shown: Place | null = null;
 
-  constructor() {
-    addEventListener("hashchange", () => this.#go());
-  }
-
-  /** Show the place's link, and the place itself if the URL names it. If the URL names no place, the first one is shown. */
-  add(place: Place): void {
-    this.#open.push(place);
-    linkOf(place).hidden = false;
+  /** Show the places' tabs and cards, and the place that the URL names. If it names none of them, the first is shown. */
+  constructor(private readonly open: readonly [Place, ...Place[]]) {
+    for (const { name } of open) {
+      block(`to-${name}`).hidden = false;
+      document.getElementById(`card-${name}`)?.removeAttribute("hidden");
+    }
+    addEventListener("hashchange", () => {
+      this.#go();
+      scrollTo(0, 0);
+      if (!document.querySelector("header")?.contains(document.activeElement)) {
+        block("title").focus({ preventScroll: true }); // the link that had the focus is gone
+      }
+    });
+    // As a link it would change the URL, and so leave the place.
+    block("skip-link").addEventListener("click", (event) => {
+      event.preventDefault();
+      block("main").focus();
+    });
     this.#go();
   }
 
   #go(): void {
-    const next = this.#open.find(({ name }) => location.hash === `#${name}`) ?? this.#open[0];
-    const last = this.#shown;
-    if (next === undefined || next === last) {
-      return;
-    }
+    const link = parseLink(location.hash);
+    const next = this.open.find(({ name }) => name === link.place) ?? this.open[0];
+    this.#shown?.left?.();
     this.#shown = next;
-    for (const place of this.#open) {
+    for (const place of this.open) {
       block(`at-${place.name}`).hidden = place !== next;
-      linkOf(place).ariaCurrent = place === next ? "page" : null;
+      block(`to-${place.name}`).ariaCurrent = place === next ? "page" : null;
     }
-    this.#title.textContent = next.title;
-    document.title = `${linkOf(next).textContent} - Edgetrain`;
-    last?.left?.();
-    next.entered?.();
+    document.body.dataset["place"] = next.name;
+    showTitle(next.title);
+    next.entered?.(link);
   }
 }
 
-function linkOf({ name }: Place): HTMLAnchorElement {
-  return element(`to-${name}`, HTMLAnchorElement);
+/** Set the page's heading and the name of the browser's tab. */
+export function showTitle(title: string): void {
+  block("title").textContent = title;
+  document.title = `${title} - Edgetrain`;
 }

@@ -1,4 +1,4 @@
-/** The place Review: shows users' corrections one after the other, to be accepted or rejected. */
+/** The place for feedback: shows users' corrections one after the other, to be accepted or rejected. */
 
 import type { Api, Decision, PendingCorrection } from "./api";
 import { Editor } from "./correction/editor";

@@ -1,4 +1,4 @@
-/** The place See: detects objects in a picture from the camera or a file, on the service and on this device. */
+/** The place for detection: detects objects in a picture from the camera or a file, on the service and on this device. */
 
 import type { Api, Labels, ServiceResult } from "./api";
 import { Camera } from "./camera";

@@ -41,6 +41,7 @@ const TRAINED: Trained = {
   seconds: 0.2,
   before: 0,
   after: 1,
+  models: { program: new Uint8Array(), spec: new Uint8Array(), weights: [] },
 };
 
 type Reply = [status: number, body: unknown, headers?: Record<string, string>];

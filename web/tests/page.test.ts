@@ -94,7 +94,7 @@ test.each([
 
 test("formats percentages and durations", () => {
   expect([percent(0.594), duration(18.4), duration(999.6), duration(2345)]).toEqual([
-    "59 %",
+    "59\u00a0%",
     "18 ms",
     "1000 ms",
     "2.3 s",
@@ -114,7 +114,11 @@ test("does not match another label, another position, or a box that is already m
 
 test.each([
   [[], [], "Service and device agree: nothing above the minimum score."],
-  [[seen(0, 0.9, LEFT)], [seen(0, 0.9, LEFT)], "Service and device agree on 1 thing; their boxes overlap by 100 %."],
+  [
+    [seen(0, 0.9, LEFT)],
+    [seen(0, 0.9, LEFT)],
+    "Service and device agree on 1 thing; their boxes overlap by 100\u00a0%.",
+  ],
   [
     [seen(0, 0.9, LEFT)],
     [seen(1, 0.9, LEFT)],

@@ -6,6 +6,7 @@ import { Unexpected } from "../src/checks";
 import { LETTERS, SIDE } from "../src/learn/drawing";
 import { Draws } from "../src/learn/draws";
 import { encodeUpdate, UpdateTooLarge } from "../src/learn/formats";
+import { Guessing, type Probabilities } from "../src/learn/guessing";
 import { discreteGaussian, protect } from "../src/learn/privacy";
 import { Program, parseProgramSpec } from "../src/learn/program";
 import { decode, encode, type Tensor } from "../src/learn/safetensors";
@@ -182,6 +183,19 @@ describe("a job", () => {
     expect(done.sent.map(({ name, shape }) => [name, shape])).toEqual(
       spec.weights.map(({ name, shape }) => [name, shape]),
     );
+  });
+
+  test("its models guess what they recognised before and after training", async () => {
+    const done = await runJob(job(), () => undefined);
+    const guessing = new Guessing();
+    const answers = await guessing.answer({ models: done.models, examples });
+    const right = (rows: Probabilities[number]) =>
+      rows.filter((row, index) => row.indexOf(Math.max(...row)) === examples.y[index]);
+    expect(answers.map((rows) => right(rows).length / examples.y.length)).toEqual([done.before, done.after]);
+    const second = { x: examples.x.slice(spec.size, 2 * spec.size), y: Float32Array.of(0) };
+    const [, after] = await guessing.answer({ models: null, examples: second });
+    expectNear(after?.[0] as number[], answers[1]?.[1] as number[], CLOSE);
+    expectNear([after?.[0]?.reduce((sum, share) => sum + share)], [1], CLOSE);
   });
 
   test.each(cases<{ settings: object; root: number; expected: Record<string, number> }>("moments"))(

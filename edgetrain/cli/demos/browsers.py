@@ -15,7 +15,7 @@ from edgetrain.cli.commands.up import furnish
 from edgetrain.cli.demos.federation import CLOUD, TASK, deployed_cloud, spread
 from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.cli.demos.see import DESKTOP, PHONE
-from edgetrain.cli.demos.see_page import signed_in
+from edgetrain.cli.demos.see_page import open_tab, signed_in
 from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.sharing import check_own, shared, until_interrupted
 from edgetrain.cli.steps import Say, Steps
@@ -155,7 +155,8 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
         )
         page.page.screenshot(path=out / f"learn-{name}.png", full_page=True)
     watching = pages[0].page
-    watching.get_by_role("link", name="Watch").click()
+    open_tab(watching, "Runs")
+    watching.get_by_role("table", name="Runs").get_by_role("link").first.click()
     watching.get_by_role("table", name="Rounds").get_by_role("row").nth(STAY_ROUNDS).wait_for()
     watching.screenshot(path=out / "watch.png", full_page=True)
     say(f"screenshots: {out}/*.png")
@@ -163,7 +164,7 @@ def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:
 
 def _stay(endpoint: str, url: str, password: str, host: str | None) -> None:
     """Share the web app on the network until Ctrl-C."""
-    console.note(f"\nJoin: open {url}/#learn - sign in as {PERSON} with the password {password}")
+    console.note(f"\nJoin: open {url}/#handwriting - sign in as {PERSON} with the password {password}")
     with ExitStack() as doors:
         try:
             doors.enter_context(shared(endpoint, url, host, console.note))

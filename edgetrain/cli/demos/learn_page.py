@@ -1,7 +1,9 @@
-"""Page object for the web app's view Learn, for the demo and the tests."""
+"""Page object for the web app's tab Handwriting, for the demo and the tests."""
 
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
+
+from edgetrain.cli.demos.see_page import open_tab
 
 if TYPE_CHECKING:
     from playwright.sync_api import Locator, Page
@@ -19,13 +21,13 @@ SHAPES: Final[dict[str, list[list[tuple[float, float]]]]] = {
 
 
 class LearnPage:
-    """A browser tab with the view Learn."""
+    """A browser tab with the view Handwriting."""
 
     def __init__(self, page: "Page", *, by_finger: bool = False) -> None:
         """Open the view. `by_finger`: draw with touch events."""
         self.page, self._by_finger = page, by_finger
-        self.page.get_by_role("link", name="Learn").click()
-        self.page.get_by_role("heading", name="Draw letters and digits").wait_for()
+        open_tab(self.page, "Handwriting")
+        self.page.get_by_role("application", name="Pad").wait_for()
 
     @property
     def join(self) -> "Locator":
@@ -35,15 +37,25 @@ class LearnPage:
     def drawings(self) -> "Locator":
         return self.page.get_by_role("list", name="Your drawings").get_by_role("listitem")
 
-    def draw(self, digit: str, slant: float = 0.0) -> None:
-        """Draw a digit and keep it. `slant` moves its top to the right, by a fraction of the pad's width."""
-        pad, before = self.page.get_by_role("application", name="Pad"), self.drawings.count()
+    @property
+    def guess(self) -> "Locator":
+        """Return the sentence about the model's guess."""
+        return self.page.locator("#guess-words")
+
+    def sketch(self, digit: str, slant: float = 0.0) -> None:
+        """Draw a digit on the pad. `slant` moves its top to the right, by a fraction of the pad's width."""
+        pad = self.page.get_by_role("application", name="Pad")
         pad.scroll_into_view_if_needed()
         box = pad.evaluate("pad => pad.getBoundingClientRect().toJSON()")
         for line in SHAPES[digit]:
             self._line(
                 [(box["x"] + (x + slant * (0.5 - y)) * box["width"], box["y"] + y * box["height"]) for x, y in line]
             )
+
+    def draw(self, digit: str, slant: float = 0.0) -> None:
+        """Draw a digit and keep it."""
+        before = self.drawings.count()
+        self.sketch(digit, slant)
         self.page.get_by_label("This is a").select_option(digit)
         self.page.get_by_role("button", name="Save drawing").click()
         self.drawings.nth(before).wait_for()

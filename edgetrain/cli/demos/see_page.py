@@ -1,4 +1,4 @@
-"""Page object for the web app's view See, for the demo and the tests."""
+"""Page object for the web app's sign-in and detection, for the demo and the tests."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -17,8 +17,8 @@ class SeePage:
         self.page, self.url = page, url.rstrip("/") + "/"
 
     def open(self) -> None:
-        """Load the page."""
-        self.page.goto(self.url)
+        """Load the page for detection. A user who is not signed in gets there after signing in."""
+        self.page.goto(f"{self.url}#detection")
 
     def sign_in(self, name: str, password: str, new_password: str | None = None) -> None:
         """Sign in. At the first sign-in, set `new_password`."""
@@ -70,6 +70,11 @@ class SeePage:
         """Wait for the detections, and return the text of the status line."""
         self.status.filter(has_text="Found:").wait_for()
         return self.status.inner_text()
+
+
+def open_tab(page: "Page", name: str) -> None:
+    """Follow a link at the top of the page."""
+    page.get_by_role("navigation", name="Views").get_by_role("link", name=name).click()
 
 
 @contextmanager

@@ -1,7 +1,8 @@
 /** Shows the stored drawings as training sees them, with buttons that delete them. */
 
-import { block } from "../page/elements";
+import { block, fill, make } from "../page/elements";
 import { type Drawing, PAPER, SIDE } from "./drawing";
+import type { Guess } from "./guesser";
 
 export class Album {
   readonly #list = block("drawings");
@@ -33,6 +34,21 @@ export class Album {
     }
   }
 
+  /** Write below each drawing what the model reads, and what it read before if that differs. */
+  showGuesses(guesses: ReadonlyMap<Drawing, Guess>): void {
+    for (const [{ id, letter }, { candidates, before }] of guesses) {
+      const [caption, now] = [this.#rows.get(id)?.querySelector("span"), candidates[0]?.letter ?? ""];
+      if (caption) {
+        caption.className = `read ${now === letter ? "good" : "bad"}`;
+        fill(
+          caption,
+          before !== null && before !== now && make("s", {}, before),
+          ` ${now} ${now === letter ? "✓" : "✗"}`,
+        );
+      }
+    }
+  }
+
   #row(drawing: Drawing): HTMLElement {
     const row = document.createElement("li");
     const picture = document.createElement("canvas");
@@ -47,7 +63,7 @@ export class Album {
     button.textContent = "✕";
     button.ariaLabel = `Delete this ${drawing.letter}`;
     button.addEventListener("click", () => this.remove(drawing));
-    row.append(picture, button);
+    row.append(picture, make("span"), button);
     return row;
   }
 }

@@ -1,6 +1,7 @@
 /** Recognises tasks that learn handwriting, and converts drawings to their examples. */
 
 import { fields, list, number, text } from "../checks";
+import { Failure } from "../failures";
 import { type Drawing, PAPER, SIDE } from "./drawing";
 
 /** A task whose examples are square grey pictures of single characters. */
@@ -49,6 +50,19 @@ export function handwritingOf(value: unknown): Handwriting | null {
     paper: background,
     ink,
   };
+}
+
+/** Read the task from `task.json`. Throws `Failure` if this version of the page does not support it. */
+export function handwritingIn(spec: Uint8Array): Handwriting {
+  try {
+    const task = handwritingOf(JSON.parse(new TextDecoder().decode(spec)));
+    if (task !== null) {
+      return task;
+    }
+  } catch (error) {
+    throw new Failure("model-unknown", { cause: error });
+  }
+  throw new Failure("model-unknown");
 }
 
 /** Return the newest drawings, at most `most`, of letters that the task knows. */

@@ -7,7 +7,7 @@ import { isTemporary, type Pause, poll } from "../retrying";
 import { availability } from "./availability";
 import type { Contributions } from "./contributions";
 import type { Drawing } from "./drawing";
-import { examplesOf, type Handwriting, handwritingOf, knownDrawings } from "./handwriting";
+import { examplesOf, type Handwriting, handwritingIn, knownDrawings } from "./handwriting";
 import type { Step } from "./steps";
 import type { Ticket } from "./ticket";
 import type { Trainer } from "./trainer";
@@ -160,17 +160,4 @@ export class Learner {
       }
     }
   }
-}
-
-/** Read the task from `task.json`. Throws `Failure` if this version of the page does not support it. */
-function handwritingIn(spec: Uint8Array): Handwriting {
-  try {
-    const task = handwritingOf(JSON.parse(new TextDecoder().decode(spec)));
-    if (task !== null) {
-      return task;
-    }
-  } catch (error) {
-    throw new Failure("model-unknown", { cause: error });
-  }
-  throw new Failure("model-unknown");
 }

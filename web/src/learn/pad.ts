@@ -23,9 +23,9 @@ export class Pad {
   /** Position of the pen that the arrow keys move; null if they are not in use. */
   #pen: Point | null = null;
 
-  /** `changed` is called when a line begins and when the pad is cleared, `announce` with texts for screen readers. */
+  /** `changed` is called after each change, with true if a line only got longer; `announce` with texts for screen readers. */
   constructor(
-    private readonly changed: () => void,
+    private readonly changed: (moved: boolean) => void,
     private readonly announce: (words: string) => void,
   ) {
     const pad = this.#pad;
@@ -51,7 +51,7 @@ export class Pad {
     this.#lines = [];
     this.#down = false;
     this.#draw();
-    this.changed();
+    this.changed(false);
   }
 
   #press(event: PointerEvent): void {
@@ -96,12 +96,13 @@ export class Pad {
     this.#lines.push([point]);
     this.#down = true;
     this.#draw();
-    this.changed();
+    this.changed(false);
   }
 
   #extend(points: readonly Point[]): void {
     this.#lines.at(-1)?.push(...points);
     this.#draw();
+    this.changed(true);
   }
 
   #lift(): void {

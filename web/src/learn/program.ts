@@ -4,6 +4,7 @@ import { type CompiledModel, loadAndCompile, Tensor } from "@litertjs/core";
 import { fields, list, number, text, Unexpected } from "../checks";
 import type { Draws } from "./draws";
 import type { Examples } from "./handwriting";
+import type { Tensor as Stored } from "./safetensors";
 import type { Gradients } from "./steps";
 
 const LOSS = "softmax_cross_entropy";
@@ -66,6 +67,17 @@ export function parseProgramSpec(value: unknown): ProgramSpec {
   };
 }
 
+/** Return the values of the wanted tensors, in their order. Throws if one is missing or has another shape. */
+export function weightsIn(tensors: ReadonlyMap<string, Stored>, wanted: ProgramSpec["weights"]): Float32Array[] {
+  return wanted.map(({ name, shape }) => {
+    const tensor = tensors.get(name);
+    if (tensor?.shape.join() !== shape.join()) {
+      throw new Error(`the weights have no ${name} of [${shape}]`);
+    }
+    return tensor.values;
+  });
+}
+
 const sizeOf = (shape: readonly number[]): number => shape.reduce((product, extent) => product * extent, 1);
 
 /** Return weights for the classes that are inverse to their frequency in the labels. */
@@ -83,7 +95,7 @@ export class Program implements Gradients {
   private constructor(
     private readonly model: CompiledModel,
     private readonly spec: ProgramSpec,
-    private readonly examples: Examples,
+    private examples: Examples,
   ) {
     this.#inputs = { x: examples.x, shape: spec.shape };
     this.#classWeight = spec.classWeight === "balanced" ? balanced(examples.y, spec.classes) : spec.classWeight;
@@ -92,13 +104,18 @@ export class Program implements Gradients {
   /** Load a program. LiteRT has to be loaded already. */
   static async load(file: Uint8Array, spec: ProgramSpec, examples: Examples): Promise<Program> {
     const program = new Program(await loadAndCompile(file, { accelerator: "wasm" }), spec, examples);
-    if (spec.features !== null) {
-      program.#inputs = {
-        x: await program.#outputs("infer_features", "features", [], sizeOf(spec.features)),
-        shape: spec.features,
-      };
-    }
+    await program.use(examples);
     return program;
+  }
+
+  /** Replace the examples. The weights of the classes stay those of the first examples. */
+  async use(examples: Examples): Promise<void> {
+    const { shape, features } = this.spec;
+    this.examples = examples;
+    this.#inputs = { x: examples.x, shape };
+    if (features !== null) {
+      this.#inputs = { x: await this.#outputs("infer_features", "features", [], sizeOf(features)), shape: features };
+    }
   }
 
   get batch(): number {

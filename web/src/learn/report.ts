@@ -2,9 +2,9 @@
 
 import { bars, curve } from "../page/charts";
 import { block, button, newElement, rowHead } from "../page/elements";
+import { saveFile } from "../page/saving";
 import { percent } from "../page/words";
 import type { RoundResult } from "./learner";
-import { saveFile } from "./saving";
 import type { SentTensor, Trained } from "./training";
 import { bytesWords, lossWords } from "./words";
 

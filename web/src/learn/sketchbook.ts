@@ -1,15 +1,17 @@
 /** Lets users draw letters, and store, export and delete their drawings. */
 
 import { failureOf } from "../failures";
-import { block, button, element } from "../page/elements";
+import { block, button, element, setText } from "../page/elements";
 import type { Notice } from "../page/notice";
+import { saveFile } from "../page/saving";
 import { Album } from "./album";
 import { type Drawing, LETTERS, pictureOf } from "./drawing";
 import { addDrawing, allDrawings, deleteAllDrawings, deleteDrawing } from "./drawings";
+import type { Subject } from "./guess_view";
+import type { Guess } from "./guesser";
 import { leafOf } from "./leaf";
 import { Pad } from "./pad";
-import { saveFile } from "./saving";
-import { countWords, nextLetter } from "./words";
+import { changeWords, countWords, lettersWords, nextLetter } from "./words";
 
 const FILE = "my-drawings.json";
 
@@ -21,7 +23,10 @@ export class Sketchbook {
   readonly #tools = block("drawings-tools");
   readonly #status = block("pad-status");
   readonly #pad = new Pad(
-    () => this.#mark(),
+    (moved) => {
+      this.#mark();
+      this.changed(moved);
+    },
     (words) => {
       this.#status.textContent = words;
     },
@@ -31,8 +36,14 @@ export class Sketchbook {
   );
   #letters: readonly string[] = [];
   #drawings: readonly Drawing[] = [];
+  /** False while the user only looks at the page, so that no model is downloaded for it. */
+  #used = false;
 
-  constructor(private readonly notice: Notice) {
+  /** `changed` is called after each change of the pad or the drawings, with true if a line only got longer. */
+  constructor(
+    private readonly notice: Notice,
+    private readonly changed: (moved: boolean) => void,
+  ) {
     this.#keep.addEventListener("click", () => void this.#save());
     this.#wipe.addEventListener("click", () => this.#pad.clear());
     button("save-drawings").addEventListener("click", () => saveFile(FILE, leafOf(this.#drawings), "application/json"));
@@ -45,12 +56,31 @@ export class Sketchbook {
     return this.#drawings;
   }
 
+  /** The picture on the pad, or else the newest drawing that was saved or trained on during this visit. */
+  get subject(): Subject | null {
+    if (this.#pad.lines.length > 0) {
+      return { pixels: pictureOf(this.#pad.lines), saved: false };
+    }
+    const last = this.#used ? this.#drawings.at(-1) : undefined;
+    return last === undefined ? null : { pixels: last.pixels, saved: true };
+  }
+
+  /** Show below the drawings how a round changed the model's guesses. */
+  showGuesses(round: number, guesses: ReadonlyMap<Drawing, Guess>): void {
+    this.#used = true;
+    this.#album.showGuesses(guesses);
+    setText(block("drawings-guesses"), changeWords(round, guesses));
+  }
+
   /** The letters that users can choose from. */
   set letters(letters: readonly string[]) {
     if (letters.join() !== this.#letters.join()) {
+      const chosen = this.#letter.value;
       this.#letters = letters;
       this.#letter.replaceChildren(...letters.map((letter) => new Option(letter)));
-      this.#letter.value = nextLetter(letters, this.#drawings);
+      const isInUse = this.#pad.lines.length > 0 && letters.includes(chosen);
+      this.#letter.value = isInUse ? chosen : nextLetter(letters, this.#drawings);
+      block("pad-title").textContent = `Draw ${lettersWords(letters)}`;
     }
   }
 
@@ -68,6 +98,7 @@ export class Sketchbook {
     const letter = this.#letter.value;
     const pixels = pictureOf(lines);
     this.#pad.clear();
+    this.#used = true;
     await this.#change(() => addDrawing(letter, pixels), `Saved your ${letter}.`);
     this.#letter.value = nextLetter(this.#letters, this.#drawings);
   }
@@ -85,6 +116,7 @@ export class Sketchbook {
     this.#album.show(this.#drawings);
     this.#count.textContent = countWords(this.#drawings.length);
     this.#tools.hidden = this.#drawings.length === 0;
+    this.changed(false);
   }
 
   #deleteAll(): void {

@@ -1,9 +1,12 @@
-/** Runs the worker that trains. */
+/** Runs the worker that trains or guesses. */
 
 import { Failure } from "../failures";
+import type { Probabilities, Question } from "./guessing";
 import type { WorkerMessage } from "./messages";
 import type { Step } from "./steps";
 import type { Job, Trained } from "./training";
+
+type Result = Extract<WorkerMessage, { kind: "trained" | "guessed" }>;
 
 export class Trainer {
   /** Reused in later rounds, because it has loaded LiteRT. */
@@ -13,12 +16,28 @@ export class Trainer {
    * immediately.
    */
   async train(job: Job, signal: AbortSignal, onStep: (step: Step) => void): Promise<Trained> {
+    return ((await this.#ask(job, signal, onStep)) as Extract<Result, { kind: "trained" }>).trained;
+  }
+
+  /** Ask for guesses; only one question at a time. Throws `Failure`. */
+  async guess(question: Question): Promise<Probabilities> {
+    try {
+      const result = await this.#ask(question, new AbortController().signal, () => undefined);
+      return (result as Extract<Result, { kind: "guessed" }>).probabilities;
+    } catch (error) {
+      throw error instanceof Failure && error.kind === "training-failed"
+        ? new Failure("no-guess", { cause: error })
+        : error;
+    }
+  }
+
+  async #ask(job: Job | Question, signal: AbortSignal, onStep: (step: Step) => void): Promise<Result> {
     signal.throwIfAborted();
     this.#worker ??= new Worker(new URL("./worker.ts", import.meta.url), { name: "training" });
     const worker = this.#worker;
     const finished = new AbortController();
     try {
-      return await new Promise<Trained>((resolve, reject) => {
+      return await new Promise<Result>((resolve, reject) => {
         const options = { signal: finished.signal };
         signal.addEventListener("abort", () => reject(signal.reason), options);
         worker.addEventListener("error", (event) => reject(failed(event.message)), options);
@@ -27,8 +46,8 @@ export class Trainer {
           ({ data }: MessageEvent<WorkerMessage>) => {
             if (data.kind === "step") {
               onStep(data.step);
-            } else if (data.kind === "trained") {
-              resolve(data.trained);
+            } else if (data.kind !== "failed") {
+              resolve(data);
             } else {
               // The runtime is downloaded: without a network, it is a temporary failure that is retried.
               const offline = data.why === "runtime-failed" && !navigator.onLine;

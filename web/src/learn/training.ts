@@ -2,10 +2,11 @@
 
 import { Draws } from "./draws";
 import { encodeUpdate, UpdateTooLarge } from "./formats";
+import type { Models } from "./guessing";
 import type { Examples } from "./handwriting";
 import { protect } from "./privacy";
-import { Program, parseProgramSpec } from "./program";
-import { decode, type Tensor } from "./safetensors";
+import { Program, parseProgramSpec, weightsIn } from "./program";
+import { decode, encode, type Tensor } from "./safetensors";
 import { withOwnStatistics } from "./statistics";
 import { normOf, type Step, subtract, train } from "./steps";
 import type { Ticket } from "./ticket";
@@ -49,6 +50,8 @@ export interface Trained {
   /** Fractions of the examples that the global model recognises, and the model trained by this browser. */
   readonly before: number;
   readonly after: number;
+  /** These two models, for guesses. They stay in the browser. */
+  readonly models: Models;
 }
 
 /** Run a job. Calls `onStep` after each step. LiteRT has to be loaded already.
@@ -65,27 +68,23 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
     .filter(({ name }) => !spec.statistics.includes(name))
     .map(({ name, shape }) => ({ name: MOMENTS + name, shape }));
   const exchanged = [...spec.weights, ...moments];
-  const global = exchanged.map(({ name, shape }) => {
-    const tensor = tensors.get(name);
-    if (tensor?.shape.join() !== shape.join()) {
-      throw new Error(`the weights have no ${name} of [${shape}]`);
-    }
-    return tensor.values;
-  });
+  const global = weightsIn(tensors, exchanged);
   const [base, roots] = [global.slice(0, spec.weights.length), global.slice(spec.weights.length)];
   const program = await Program.load(job.program, spec, examples);
   try {
-    /** Return a model's accuracy. If its statistics are not shared, they are computed from the examples here. */
-    const accuracy = async (weights: readonly Float32Array[]) => {
-      const withStatistics = () =>
-        withOwnStatistics(program, weights, examples.y.length, new Draws(0, 0, ticket.client));
-      return program.accuracy(keepsStatistics ? await withStatistics() : weights);
+    /** Return a model's accuracy and its file. If its statistics are not shared, they are computed from the examples here. */
+    const measured = async (weights: readonly Float32Array[]) => {
+      const complete = keepsStatistics
+        ? await withOwnStatistics(program, weights, examples.y.length, new Draws(0, 0, ticket.client))
+        : weights;
+      const named = spec.weights.map((tensor, index) => ({ ...tensor, values: complete[index] as Float32Array }));
+      return { accuracy: await program.accuracy(complete), file: encode(named, {}) };
     };
-    const before = await accuracy(base);
+    const before = await measured(base);
     const draws = new Draws(ticket.seed, ticket.round, ticket.client);
     const shared = roots.length > 0 ? { roots, round: ticket.round } : undefined;
     const outcome = await train(program, base, examples.y.length, ticket.settings, draws, onStep, shared);
-    const after = await accuracy(outcome.weights);
+    const after = await measured(outcome.weights);
     const trained = [...outcome.weights, ...outcome.roots];
     const delta = exchanged.map(({ name, shape }, index): Tensor => {
       const values = trained[index] as Float32Array;
@@ -118,8 +117,9 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
       examples: examples.y.length,
       loss: outcome.loss,
       seconds: (performance.now() - started) / 1000,
-      before,
-      after,
+      before: before.accuracy,
+      after: after.accuracy,
+      models: { program: job.program, spec: job.spec, weights: [before.file, after.file] },
     };
   } finally {
     program.close();

@@ -4,6 +4,7 @@ import { messageFor } from "../failures";
 import { counted } from "../page/words";
 import { disconnectedWords } from "../retrying";
 import type { Drawing } from "./drawing";
+import type { Guess } from "./guesser";
 import type { RoundResult, State } from "./learner";
 
 export function countWords(count: number): string {
@@ -18,6 +19,32 @@ export function nextLetter(letters: readonly string[], drawings: readonly Drawin
   }
   const fewest = Math.min(...letters.map((letter) => counts.get(letter) ?? 0));
   return letters.find((letter) => counts.get(letter) === fewest) ?? "";
+}
+
+/** Name what a task's classes are: "digits", "letters and digits". */
+export function lettersWords(letters: readonly string[]): string {
+  const kinds = letters.map((letter) => (/\d/.test(letter) ? "digits" : /\p{L}/u.test(letter) ? "letters" : "signs"));
+  const named = ["letters", "digits", "signs"].filter((kind) => kinds.some((one) => one === kind));
+  return new Intl.ListFormat("en-GB").format(named);
+}
+
+/** Say which model reads what, and what it read before this browser's round. */
+export function guessWords({ source, candidates, before }: Guess, saved: boolean): string {
+  const now = candidates[0]?.letter;
+  const reads = `reads ${saved ? "your last drawing" : "this"} as ${now}`;
+  if ("version" in source) {
+    return `Version ${source.version} of the model ${reads}.`;
+  }
+  return `After your training in round ${source.round}, the model ${reads}${before === now ? ", as before." : `. Before, it read ${before}.`}`;
+}
+
+/** Describe how a round changed the guesses for the saved drawings. */
+export function changeWords(round: number, guesses: ReadonlyMap<Drawing, Guess>): string {
+  const changed = [...guesses].filter(([, { candidates, before }]) => candidates[0]?.letter !== before);
+  const better = changed.filter(([{ letter }, { candidates }]) => candidates[0]?.letter === letter).length;
+  const outcome =
+    changed.length === 0 ? "no guess" : `${changed.length} of ${guesses.size} guesses, ${better} to the right one`;
+  return `Your training in round ${round} changed ${outcome}.`;
 }
 
 /** Reasons why a device does not train at the moment, and what helps. */

@@ -26,29 +26,6 @@ export function bars(counts: readonly number[]): SVGElement {
   );
 }
 
-/** A value from 0 to 1, and its horizontal position from 0 (left) to 1 (right). */
-export interface Point {
-  readonly at: number;
-  readonly value: number;
-  /** The lower and upper end of the band around the value. */
-  readonly band: readonly [low: number, high: number] | null;
-}
-
-/** Draw a line through the points and a band around it, over grid lines for each quarter. */
-export function course(points: readonly Point[]): SVGElement {
-  const place = (at: number, value: number) => `${(at * WIDTH).toFixed(2)},${((1 - value) * HEIGHT).toFixed(2)}`;
-  const banded = points.flatMap(({ at, band }) => (band === null ? [] : [{ at, low: band[0], high: band[1] }]));
-  const above = banded.map(({ at, high }) => place(at, high));
-  const below = banded.map(({ at, low }) => place(at, low)).reverse();
-  const line = points.map(({ at, value }) => place(at, value));
-  return chart("course", [
-    ...[0, 0.25, 0.5, 0.75, 1].map((value) => shape("path", { d: `M${place(0, value)}H${WIDTH}` })),
-    shape("polygon", { points: [...above, ...below].join(" ") }),
-    shape("polyline", { points: line.join(" ") }),
-    shape("path", { class: "last", d: `M${line.at(-1)}h0` }),
-  ]);
-}
-
 function chart(kind: string, parts: readonly SVGElement[]): SVGElement {
   const svg = shape("svg", {
     class: kind,
@@ -60,7 +37,8 @@ function chart(kind: string, parts: readonly SVGElement[]): SVGElement {
   return svg;
 }
 
-function shape(name: string, attributes: Readonly<Record<string, string | number>>): SVGElement {
+/** Create an element of SVG. */
+export function shape(name: string, attributes: Readonly<Record<string, string | number>>): SVGElement {
   const element = document.createElementNS(SVG, name) as SVGElement;
   for (const [attribute, value] of Object.entries(attributes)) {
     element.setAttribute(attribute, String(value));

@@ -33,3 +33,25 @@ export function rowHead(words: string): HTMLElement {
   head.setAttribute("scope", "row");
   return head;
 }
+
+/** What an element contains. Strings always become text; null and false are left out. */
+export type Child = Node | string | null | false;
+
+/** Properties of a new element. Those that would read a string as HTML are excluded. */
+type Properties<T> = Partial<Omit<T, "innerHTML" | "outerHTML" | "srcdoc">>;
+
+/** Create an element with properties and children. */
+export function make<Tag extends keyof HTMLElementTagNameMap>(
+  tag: Tag,
+  properties: Properties<HTMLElementTagNameMap[Tag]> = {},
+  ...children: readonly Child[]
+): HTMLElementTagNameMap[Tag] {
+  const made = Object.assign(document.createElement(tag), properties);
+  fill(made, ...children);
+  return made;
+}
+
+/** Replace an element's children. */
+export function fill(parent: Element, ...children: readonly Child[]): void {
+  parent.replaceChildren(...children.filter((child) => child !== null && child !== false));
+}

@@ -29,6 +29,7 @@ export class Notice {
     this.#text.textContent = text;
     this.#box.dataset["kind"] = failure.kind;
     this.#box.hidden = false;
+    this.#box.scrollIntoView({ block: "nearest" });
   }
 
   clear(): void {

@@ -1,8 +1,8 @@
 /** Polls a run until it has ended. */
 
-import type { Failure } from "../failures";
-import { type Pause, poll } from "../retrying";
-import type { Live, Round, Run, Runs } from "./runs";
+import type { Failure } from "../../failures";
+import { type Pause, poll } from "../../retrying";
+import type { Details, Live, Round, Run, Runs } from "./runs";
 
 /** Seconds between two requests. */
 const SECONDS = 3;
@@ -54,4 +54,32 @@ export async function watchRun(
     return running || remaining > 0 ? SECONDS : null;
   };
   await poll(request, (failure) => observer.disconnected(failure), signal, pause);
+}
+
+/** Seconds after which details are fetched again, because the report's URL is valid for 15 minutes. */
+const FRESH_SECONDS = 600;
+
+/** Fetch a run's details whenever `current` shows that they have changed, until `signal` is aborted. */
+export async function watchDetails(
+  runs: Pick<Runs, "details">,
+  current: () => Run,
+  updated: (details: Details) => void,
+  signal: AbortSignal,
+  pause?: Pause,
+): Promise<void> {
+  let last = { state: "", at: 0, covered: 0 };
+  const request = async (): Promise<number> => {
+    const { run_id: id, status, rounds_done: done, strategy } = current();
+    const state = `${status} ${done}`;
+    if (strategy === null || (state === last.state && Date.now() - last.at < FRESH_SECONDS * 1000)) {
+      return 1;
+    }
+    const details = await runs.details(id);
+    const covered = details.cost?.rounds ?? done;
+    const isGrowing = covered < done && covered > last.covered; // the cost of a long run is added up over several requests
+    last = { state: isGrowing ? "" : state, at: Date.now(), covered };
+    updated(details);
+    return SECONDS;
+  };
+  await poll(request, () => undefined, signal, pause); // a service that does not respond is reported by `watchRun`
 }

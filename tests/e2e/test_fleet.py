@@ -1,0 +1,107 @@
+"""An operator enrols and invites, suspends and revokes devices and sites."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Locator, Page, expect
+
+import edgetrain
+from edgetrain.cli.demos.see_page import open_tab
+from tests.e2e.conftest import SCREENS, Open, Site
+from tests.e2e.page import Watch
+from tests.e2e.runs_page import RunsPage
+from tests.e2e.test_accessibility import tab_to
+from tests.e2e.test_views import Looking
+from tests.integration.cli.conftest import Shell
+from tests.integration.federation.conftest import TASK, Player
+
+
+def found(tab: Page, name: str) -> Locator:
+    """Search for a device or a site, and return its row."""
+    tab.get_by_role("searchbox").fill(name)
+    with tab.expect_response(lambda answer: f"prefix={name}" in answer.url):
+        tab.get_by_role("searchbox").press("Enter")
+    return tab.get_by_role("row").filter(has=tab.get_by_role("rowheader", name=name))
+
+
+def test_a_device_from_its_code_to_its_revocation(
+    site: Site, see: Open, player: Player, watch: Watch, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """On a phone's screen. The changes are made by keyboard."""
+    monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path / "device"))
+    tab, look = see(person=site.operator, **SCREENS["phone"]).page, Looking("phone")
+    open_tab(tab, "Devices")
+    enrol(tab, "porch")
+    Shell(player.cloud.data_dir).run(*shlex.split(tab.get_by_role("dialog").locator("pre").inner_text())[1:])
+    tab.get_by_role("button", name="Close", exact=True).click()
+    row = found(tab, "porch")
+    expect(row).to_contain_text("enrolled")
+    assert look.at("devices", tab) == []
+
+    watch.expect("409")
+    enrol(tab, "porch")
+    expect(tab.get_by_role("dialog").get_by_role("alert")).to_contain_text("The service refused this:")
+    tab.keyboard.press("Escape")
+
+    tab_to(tab, tab.get_by_role("button", name="Suspend porch"))
+    tab.keyboard.press("Enter")
+    expect(row).to_contain_text("suspended")
+    expect(tab.get_by_role("button", name="Resume porch")).to_be_focused()
+    tab.keyboard.press("Enter")
+    expect(row).to_contain_text("enrolled")
+
+    tab_to(tab, tab.get_by_role("button", name="Revoke porch"))
+    tab.keyboard.press("Enter")
+    expect(tab.get_by_role("button", name="Cancel")).to_be_focused()
+    assert look.at("revoke", tab) == []
+    tab_to(tab, tab.get_by_label("Type the device's name"))
+    tab.keyboard.type("por\n")
+    assert not [url for url in watch.requests if url.endswith("/revoke")]
+    tab.keyboard.type("ch\n")
+    expect(row).to_contain_text("revoked")
+    tab.reload()
+    expect(found(tab, "porch")).to_contain_text("revoked")
+    expect(row.get_by_role("button")).to_have_count(0)
+
+
+def enrol(tab: Page, name: str) -> None:
+    tab.get_by_role("button", name="Enrol a device").click()
+    tab.get_by_label("Name", exact=True).fill(name)
+    tab.get_by_role("button", name="Create its code").click()
+
+
+def test_a_site_from_its_invitation_to_its_revocation(site: Site, see: Open, player: Player, tmp_path: Path) -> None:
+    assert player.federation
+    tab = see(person=site.operator).page
+    open_tab(tab, "Sites")
+    tab.get_by_role("button", name="Invite a site").click()
+    tab.get_by_label("Name", exact=True).fill("north")
+    tab.get_by_label("Tasks", exact=True).fill(TASK)
+    tab.get_by_role("button", name="Create the invitation").click()
+    with tab.expect_download() as saving:
+        tab.get_by_role("button", name="Save north.json").click()
+    saving.value.save_as(tmp_path / "north.json")
+    assert list(json.loads((tmp_path / "north.json").read_text())["tasks"]) == [TASK]
+    tab.get_by_role("button", name="Close", exact=True).click()
+    edgetrain.new_site(tmp_path / "north.json", str(tmp_path), policy=tmp_path / "site.toml").join()
+    row = found(tab, "north")
+    expect(row).to_contain_text("its own server")
+    assert Looking("desktop").at("sites", tab) == []
+
+    runs = RunsPage(tab)
+    runs.fill(Who_trains="sites")
+    with tab.expect_request(
+        lambda request: request.url.endswith("/plans") and '"sites":["north"]' in (request.post_data or "")
+    ):
+        runs.fill(Rounds=2)
+    expect(runs.estimate).to_contain_text("No estimate of time and cost")
+
+    open_tab(tab, "Sites")
+    tab.get_by_role("button", name="Suspend north").click()
+    expect(row).to_contain_text("suspended")
+    tab.get_by_role("button", name="Revoke north").click()
+    tab.get_by_label("Type the site's name").fill("north")
+    tab.get_by_role("dialog").get_by_role("button", name="Revoke").click()
+    expect(row).to_contain_text("left or revoked")

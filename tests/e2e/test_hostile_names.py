@@ -1,0 +1,91 @@
+"""Whatever the service returns stays text in the console. The responses are replaced, because the service refuses such names."""
+
+from typing import Any
+from urllib.parse import parse_qs, quote, urlsplit
+
+from playwright.sync_api import Page, Route, expect
+
+from tests.e2e.conftest import Open, Site
+
+#: Markup, a script's URL, parts of a path and a query, and a word that is wider than any screen.
+NAME = """javascript:"'><img src=x id=injected onerror=alert(1)></td>&amp;/../?a=b#c""" + "W" * 80
+TIME = "2026-01-02T03:04:05+00:00"
+METRIC = {"name": NAME, "title": NAME, "is_share": True}
+RUN = {
+    **dict.fromkeys(("run_id", "task", "error", "strategy"), NAME),
+    **{"status": "FAILED", "rounds_done": 1, "rounds": 2, "started_at": TIME, "is_masked": True},
+    "privacy": {"unit": NAME, "epsilon": 1, "delta": 1e-5},
+    "result": {"shown": METRIC, "value": 0.5},
+}
+ROUND = {
+    **{"round": 1, "updates": {"lambda": 1}, "metrics": {NAME: 0.5}, "shown": METRIC, "spread": {}, "seconds": 1},
+    "refused": [{"about": NAME, "count": 1}],
+}
+VERSION = {
+    **{"version": 1, "created_at": TIME, "files": [{"name": NAME, "size": 1}], "metrics": {NAME: 1}, "shown": METRIC},
+    "lineage": {"run_id": NAME, NAME: NAME},
+}
+DEVICE = {
+    **{"device": NAME, "name": NAME, "state": "enrolled", "software": NAME},
+    "models": [{"task": NAME, "failure": {"version": 1, "reason": NAME}}],
+    "training": [{"task": NAME, "counted": 1, "refused": 1, "reason": NAME}],
+}
+SITE = {"name": NAME, "state": "joined", "tasks": [NAME], "refusals": [{"run_id": NAME, "round": 1, "reason": NAME}]}
+PART = quote(NAME, safe="'()")
+ANSWERS: dict[str, Any] = {
+    "/runs": {"runs": [RUN]},
+    f"/runs/{PART}": {"run": RUN, "rounds": [ROUND], "after": 1, "more": False},
+    f"/runs/{PART}/details": {"title": NAME, "input": {"sites": [NAME], NAME: NAME}, "client": {}, "site_count": 1},
+    "/plans/options": {
+        "tasks": [{"task": NAME, "title": NAME, "clients": 0, "has_trainer": False, "sites": [NAME]}],
+        "strategies": [NAME],
+    },
+    "/plans": {"refusal": NAME},
+    "/models": {"models": [{"task": NAME, "versions": 1, "newest": 1, "is_detector": True}], "can_roll_out": True},
+    f"/models/{PART}/versions": {"versions": [VERSION]},
+    "/devices": {"devices": [DEVICE], "next": NAME},
+    "/sites": {"sites": [SITE]},
+}
+
+
+def answer(route: Route) -> None:
+    url = urlsplit(route.request.url)
+    is_second_page = parse_qs(url.query).get("next") == [NAME]
+    last = {"devices": [{**DEVICE, "name": "last"}]}
+    route.fulfill(json=last if is_second_page else ANSWERS[url.path.removeprefix("/api")])
+
+
+def stays_text(tab: Page, part: str) -> None:
+    """Wait until a part of the page shows the name, and check the page on a phone and on a desktop."""
+    expect(tab.locator(part).first).to_contain_text(NAME)
+    assert tab.locator("#injected, a[href^='javascript' i]").count() == 0
+    for width in (320, 1024):
+        tab.set_viewport_size({"width": width, "height": 700})
+        assert tab.evaluate("() => document.documentElement.scrollWidth") <= width, part
+
+
+def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
+    tab = see(person=site.operator).page
+    tab.get_by_role("button", name="Use the camera").wait_for()
+    tab.route(lambda url: urlsplit(url).path.removeprefix("/api") in ANSWERS, answer)
+    tab.goto(f"{site.url}/#runs")
+    stays_text(tab, "#compared")
+    tab.get_by_role("table").get_by_role("link").click()
+    stays_text(tab, ".facts")
+    expect(tab).to_have_title(f"Run {NAME} - Edgetrain")
+    for link, part in {"new-run": "#estimate", "sites": "#at-sites tbody", "models": "#at-models tbody"}.items():
+        tab.goto(f"{site.url}/#{link}")
+        stays_text(tab, part)
+    for button in ("Details", "Download", "Roll out"):
+        tab.get_by_role("button", name=button).click()
+        stays_text(tab, "dialog[open]")
+        tab.keyboard.press("Escape")
+
+    tab.goto(f"{site.url}/#devices")
+    tab.get_by_role("button", name="Next", exact=True).click()
+    expect(tab.get_by_role("rowheader")).to_have_text("last")
+    expect(tab.get_by_role("button", name="Previous")).to_be_focused()
+    tab.keyboard.press("Enter")
+    stays_text(tab, "#at-devices tbody th")
+    tab.get_by_role("button", name="Revoke").click()
+    stays_text(tab, "dialog[open]")

@@ -1,0 +1,68 @@
+"""Everybody finds and downloads models. An operator promotes them, rolls them out and rolls them back."""
+
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from edgetrain import keys
+from edgetrain.sdk.models import find_model
+from tests.e2e.conftest import Open, Site
+from tests.e2e.runs_page import figure
+from tests.integration.federation.conftest import TASK, Player
+
+
+def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: Player, tmp_path: Path) -> None:
+    assert player.play("origin", rounds=1, clients_per_round=2).status == "SUCCEEDED"
+    version = find_model(player.federation, TASK, None)
+    tab = see().page
+    tab.goto(f"{site.url}/#models/{TASK}")
+    row = tab.get_by_role("row").filter(has=tab.get_by_role("link", name="origin"))
+    expect(row).to_contain_text(f"{version.metrics['accuracy']:.1%}".replace("%", " %"))
+    expect(row.get_by_role("button")).to_have_text(["Details", "Download"])
+    row.get_by_role("button", name="Details").click()
+    expect(tab.get_by_role("dialog")).to_contain_text(version.lineage["dataset_id"])
+    tab.keyboard.press("Escape")
+    row.get_by_role("button", name="Download").click()
+    with tab.expect_download() as saving:
+        tab.get_by_role("button", name=keys.WEIGHTS_FILE).click()
+    saving.value.save_as(tmp_path / "weights")
+    stored = player.federation.models.get(keys.model_file(TASK, version.version, keys.WEIGHTS_FILE))
+    assert (saving.value.suggested_filename, (tmp_path / "weights").read_bytes()) == (keys.WEIGHTS_FILE, stored)
+
+
+@pytest.fixture
+def two_versions(site: Site, second_detector: str) -> str:
+    """Publish the second detector's files again, as version 2."""
+    federation, task = site.api.cloud.federation, second_detector
+    first = find_model(federation, task, 1)
+    entries = tuple(entry.model_copy(update={"key": keys.model_file(task, 2, entry.name)}) for entry in first.files)
+    for old, new in zip(first.files, entries, strict=True):
+        federation.models.put_once(new.key, federation.models.get(old.key))
+    manifest = first.model_copy(update={"version": 2, "files": entries})
+    federation.models.put_once(keys.model_file(task, 2, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
+    return task
+
+
+def confirm(tab: Page, button: str, **fields: str) -> None:
+    """Press a button, fill in the fields of its dialog, and confirm."""
+    tab.get_by_role("button", name=button).click()
+    for name, value in fields.items():
+        tab.get_by_label(name.replace("_", " ")).fill(value)
+    tab.get_by_role("dialog").locator("[type=submit]").click()
+
+
+def test_promote_roll_out_and_roll_back(site: Site, see: Open, two_versions: str) -> None:
+    tab = see(person=site.operator).page
+    tab.goto(f"{site.url}/#models/{two_versions}")
+    confirm(tab, "Roll out: version 1")
+    expect(figure(tab, "devices")).to_have_text("version 1on all devices")
+    confirm(tab, "Roll out: version 2", Per_cent="25")
+    expect(figure(tab, "devices")).to_have_text("version 2on 25 % of the devices; the others have version 1")
+    confirm(tab, "Roll back devices")
+    expect(figure(tab, "devices")).to_have_text("version 1on all devices")
+
+    confirm(tab, "Promote: version 2")
+    expect(tab.locator("#models-status")).to_have_text("The endpoint serves version 2.")
+    expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("served")
+    assert site.api.request("GET", f"/labels/{two_versions}").json()["version"] == 2

@@ -1,0 +1,68 @@
+/** A chart of a metric over rounds, with a line for each run. It fills any width without scaling its text. */
+
+import { shape } from "../page/charts";
+import { make } from "../page/elements";
+import { roundMarks, valueMarks } from "./axes";
+import { plain } from "./numbers";
+
+export interface Point {
+  readonly round: number;
+  readonly value: number;
+  /** The lower and upper end of a band around the line. */
+  readonly band?: readonly [low: number, high: number];
+}
+
+export type Line = readonly Point[];
+
+/** Number of lines that differ in colour and dashes (`chart.css`). */
+export const MOST_LINES = 8;
+/** A line with more points has no dot on each. */
+const MOST_DOTS = 30;
+
+/** Draw lines. The picture is hidden from screen readers: a table or a text near it has to say the same. */
+export function chart(title: string, isShare: boolean, lines: readonly Line[]): HTMLElement {
+  const all = lines.flat();
+  const marks = valueMarks(
+    all.flatMap(({ value, band }) => [value, ...(band ?? [])]),
+    isShare,
+  );
+  const [low, high] = [marks[0] as number, marks.at(-1) as number];
+  const last = all.reduce((most, { round }) => Math.max(most, round), 2);
+  const x = (round: number) => ((100 * (round - 1)) / (last - 1)).toFixed(2);
+  const y = (value: number) => ((100 * (high - value)) / (high - low)).toFixed(2);
+  const label = (words: string, look: string, at: Record<string, string | number>) => {
+    const text = shape("text", { class: look, ...at });
+    text.textContent = words;
+    return text;
+  };
+  const plot = shape("svg", { "aria-hidden": "true" });
+  for (const mark of marks) {
+    const [at, words] = [`${y(mark)}%`, isShare ? `${plain(100 * mark)}\u00a0%` : plain(mark)];
+    plot.append(shape("line", { x1: 0, x2: "100%", y1: at, y2: at }), label(words, "value", { x: -8, y: at, dy: 4 }));
+  }
+  plot.append(...roundMarks(last).map((round) => label(plain(round), "", { x: `${x(round)}%`, y: "100%", dy: 20 })));
+  plot.append(label("round", "", { x: "50%", y: "100%", dy: 38 }));
+  for (const [index, points] of lines.entries()) {
+    const stretched = shape("svg", { class: `line-${index}`, viewBox: "0 0 100 100", preserveAspectRatio: "none" });
+    const edge = (end: 0 | 1) => points.flatMap(({ round, band }) => (band ? [`${x(round)},${y(band[end])}`] : []));
+    stretched.append(
+      shape("polygon", { points: [...edge(1), ...edge(0).reverse()].join(" ") }),
+      shape("polyline", { points: points.map(({ round, value }) => `${x(round)},${y(value)}`).join(" ") }),
+    );
+    const dots = points.length <= MOST_DOTS && lines.length === 1 ? points : points.slice(-1);
+    plot.append(
+      stretched,
+      ...dots.map(({ round, value }) =>
+        shape("circle", { class: `line-${index}`, cx: `${x(round)}%`, cy: `${y(value)}%`, r: 3.5 }),
+      ),
+    );
+  }
+  return make("figure", { className: "chart" }, make("figcaption", {}, title), make("div", {}, plot));
+}
+
+/** Draw a short piece of a line, for the key of a chart. */
+export function sample(index: number): SVGElement {
+  const svg = shape("svg", { class: `sample line-${index}`, viewBox: "0 0 34 14", "aria-hidden": "true" });
+  svg.append(shape("polyline", { points: "1,7 33,7" }));
+  return svg;
+}

@@ -1,0 +1,32 @@
+/** The console: runs, models, devices and sites. The app loads it when one of them is first opened. */
+
+import "./console.css";
+import "./chart.css";
+import "./forms.css";
+import "./table.css";
+import type { Link, PageName } from "../links";
+import { block } from "../page/elements";
+import { showDevices } from "./fleet/devices_view";
+import { showSites } from "./fleet/sites_view";
+import { showModels } from "./models/models_view";
+import { showNewRun } from "./runs/new_run";
+import { showRuns } from "./runs/run_list";
+import { showRun } from "./runs/run_view";
+import { type Context, Screen } from "./screen";
+
+type View = (screen: Screen, names: readonly string[]) => Promise<void>;
+
+const VIEWS: Partial<Record<PageName, View>> = {
+  runs: (screen, [id]) => (id === undefined ? showRuns(screen, []) : showRun(screen, id)),
+  compare: showRuns,
+  "new-run": (screen) => (screen.rights.runs ? showNewRun(screen) : showRuns(screen, [])),
+  models: (screen, [task]) => showModels(screen, task ?? null),
+  devices: showDevices,
+  sites: showSites,
+};
+
+/** Show the view that a link names, until `signal` is aborted. */
+export async function open({ place, page, names }: Link, context: Context, signal: AbortSignal): Promise<void> {
+  const screen = new Screen(block(`at-${place}`), context, signal);
+  await screen.load(async () => VIEWS[page]?.(screen, names));
+}

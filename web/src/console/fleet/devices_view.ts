@@ -1,0 +1,57 @@
+/** Shows the devices, and enrols new ones. */
+
+import { make } from "../../page/elements";
+import { counted } from "../../page/words";
+import { ask, tell } from "../dialog";
+import { deadline } from "../numbers";
+import { command, field, hint, nameField } from "../parts";
+import type { Screen } from "../screen";
+import { type Device, Devices } from "./fleet";
+import { lines, Roster } from "./roster";
+import { changesIn, commandLine, deviceState, refusalsOf } from "./words";
+
+export function showDevices(screen: Screen): Promise<void> {
+  const devices = new Devices(screen.api);
+  return new Roster<Device>(screen, devices, {
+    noun: "device",
+    about: "Machines that run a published detector, or train on their own data.",
+    columns: [
+      { title: "Software", cell: ({ software }) => software },
+      {
+        title: "Model",
+        cell: ({ models }) =>
+          lines(models.map(({ task, version }) => `${task}: ${version === null ? "none" : `version ${version}`}`)),
+      },
+      {
+        title: "Training",
+        cell: ({ training }) =>
+          lines(training.map(({ task, counted: count }) => `${task}: ${counted(count, "update")}`)),
+      },
+      { title: "Refusals", look: "text", cell: (device) => lines(refusalsOf(device)) },
+    ],
+    stateOf: deviceState,
+    changesOf: (device) => changesIn(deviceState(device)),
+    suspension: "It gets no training work and cannot send pictures, but still gets models.",
+    revocation: "The device's key stops working. It keeps the models that it has, and needs a new code to join again.",
+    add: ["Enrol a device", () => enrol(screen, devices)],
+  }).open();
+}
+
+async function enrol({ signal }: Screen, devices: Devices): Promise<void> {
+  const name = nameField(true);
+  const content = [field("Name", name, "Letters, digits, - and _")];
+  const enrolment = await ask(
+    { title: "Enrol a device", content, action: "Create its code", work: () => devices.enrol(name.value) },
+    signal,
+  );
+  if (enrolment !== null) {
+    const shown = [
+      make("p", {}, `Run this on the device before ${deadline(enrolment.expires_at)}:`),
+      command(commandLine("edgetrain", "device", "enrol", "--api", enrolment.api, "--code", enrolment.code)),
+      hint(
+        "The code works once, and is not shown again: treat it like a password. The device is listed when it has used it.",
+      ),
+    ];
+    await tell(`The code for ${enrolment.name}`, shown, [], signal);
+  }
+}

@@ -1,0 +1,163 @@
+/** A list of devices or sites: search, pages, and the buttons that suspend and revoke. */
+
+import { type Child, make, setText } from "../../page/elements";
+import { counted } from "../../page/words";
+import { ask } from "../dialog";
+import { ago, moment } from "../numbers";
+import { badge, field, nameField, statusLine, type Tone, toolbar } from "../parts";
+import type { Screen } from "../screen";
+import { type Column, Table } from "../table";
+import type { Change, Members } from "./fleet";
+import { Pager } from "./pager";
+
+interface Member {
+  readonly name: string;
+  readonly seen_at: string | null;
+}
+
+/** What differs between devices and sites. */
+export interface Kind<M extends Member> {
+  readonly noun: "device" | "site";
+  readonly about: string;
+  readonly columns: readonly Column<M>[];
+  readonly stateOf: (member: M) => readonly [string, Tone];
+  readonly changesOf: (member: M) => readonly Change[];
+  /** What a suspension does, and a revocation. */
+  readonly suspension: string;
+  readonly revocation: string;
+  /** The button that adds a member. */
+  readonly add: readonly [text: string, work: () => Promise<void>];
+}
+
+const BUTTONS: Readonly<Record<Change, string>> = { suspend: "Suspend", resume: "Resume", revoke: "Revoke" };
+
+export class Roster<M extends Member> {
+  readonly #pager: Pager<M>;
+  readonly #table: Table<M>;
+  readonly #status = statusLine("roster-status");
+  readonly #place = make("p", { className: "hint", role: "status" });
+  readonly #back: HTMLButtonElement;
+  readonly #forward: HTMLButtonElement;
+
+  constructor(
+    private readonly screen: Screen,
+    private readonly members: Members<M>,
+    private readonly kind: Kind<M>,
+  ) {
+    this.#pager = new Pager((prefix, next) => members.page(prefix, next));
+    const columns: readonly Column<M>[] = [
+      { title: "Name", cell: ({ name }) => make("strong", {}, name) },
+      { title: "State", cell: (member) => badge(...kind.stateOf(member)) },
+      {
+        title: "Last seen",
+        cell: ({ seen_at: seen }) =>
+          seen === null ? "never" : make("time", { dateTime: seen, title: moment(seen) }, ago(seen)),
+      },
+      ...kind.columns,
+      { title: "Actions", look: "tools", cell: (member) => this.#tools(member) },
+    ];
+    this.#table = new Table(kind.noun === "site" ? "Sites" : "Devices", columns, members.idOf);
+    this.#back = screen.button("Previous", () => this.#turn(this.#pager.back()));
+    this.#forward = screen.button("Next", () => this.#turn(this.#pager.forward()));
+  }
+
+  /** Load the first page, and show the view. */
+  async open(): Promise<void> {
+    const { screen, kind } = this;
+    await this.#turn(this.#pager.search(""));
+    const prefix = Object.assign(nameField(false), { type: "search" });
+    const tools = [
+      make("button", { type: "submit" }, "Search"),
+      screen.button("Refresh", () => this.#turn(this.#pager.reload())),
+    ];
+    const search = make("form", { className: "search", role: "search" }, field("Name begins with", prefix), ...tools);
+    search.addEventListener("submit", (event) => {
+      event.preventDefault();
+      void screen.change(() => this.#turn(this.#pager.search(prefix.value)));
+    });
+    screen.show(
+      toolbar(make("p", { className: "lead" }, kind.about), screen.button(...kind.add, { look: "primary" })),
+      make(
+        "div",
+        { className: "card" },
+        search,
+        this.#status,
+        this.#table.element,
+        toolbar(this.#place, this.#back, this.#forward),
+      ),
+    );
+  }
+
+  async #turn(moving: Promise<void>): Promise<void> {
+    await moving;
+    const { page, prefix, number } = this.#pager;
+    const { noun } = this.kind;
+    const hasPages = number > 1 || page.next !== null;
+    const none = prefix === "" ? `No ${noun} has joined yet.` : `No ${noun}'s name begins with ${prefix}.`;
+    const count = hasPages
+      ? `Page ${number}: ${counted(page.members.length, noun)}.`
+      : `${counted(page.members.length, noun)}.`;
+    const indexing = page.isComplete ? "" : ` Older ${noun}s are still being indexed: refresh in a moment.`;
+    this.#table.show(page.members);
+    setText(this.#status, "");
+    setText(this.#place, `${page.members.length === 0 && !hasPages ? none : count}${indexing}`);
+    const hadFocus = document.activeElement;
+    this.#back.hidden = number === 1;
+    this.#forward.hidden = page.next === null;
+    if (hadFocus instanceof HTMLElement && hadFocus.hidden) {
+      (hadFocus === this.#back ? this.#forward : this.#back).focus();
+    }
+  }
+
+  #tools(member: M): Child {
+    const buttons = this.kind.changesOf(member).map((change) =>
+      this.screen.button(BUTTONS[change], () => this.#change(member, change), {
+        label: `${BUTTONS[change]} ${member.name}`,
+        look: change === "revoke" ? "bad" : "",
+      }),
+    );
+    return buttons.length > 0 && make("div", {}, ...buttons);
+  }
+
+  async #change(member: M, change: Change): Promise<void> {
+    const changed = change === "revoke" ? await this.#revoke(member) : await this.members.change(member, change);
+    if (changed === null) {
+      return;
+    }
+    const { idOf } = this.members;
+    const { page } = this.#pager;
+    this.#pager.page = { ...page, members: page.members.map((one) => (idOf(one) === idOf(changed) ? changed : one)) };
+    this.#table.show(this.#pager.page.members);
+    const words = {
+      suspend: `is suspended. ${this.kind.suspension}`,
+      resume: "gets work again.",
+      revoke: "is revoked.",
+    };
+    setText(this.#status, `${member.name} ${words[change]}`);
+  }
+
+  /** Revoke a member after the user has typed its name. */
+  #revoke(member: M): Promise<M | null> {
+    const typed = make("input", {
+      type: "text",
+      required: true,
+      autocomplete: "off",
+      autocapitalize: "off",
+      spellcheck: false,
+    });
+    typed.addEventListener("input", () =>
+      typed.setCustomValidity(typed.value === member.name ? "" : `Type ${member.name} to confirm.`),
+    );
+    const content = [
+      make("p", {}, make("strong", {}, "This cannot be undone. "), this.kind.revocation),
+      field(`Type the ${this.kind.noun}'s name to confirm`, typed),
+    ];
+    const work = () => this.members.change(member, "revoke", typed.value);
+    return ask({ title: `Revoke ${member.name}?`, content, action: "Revoke", final: true, work }, this.screen.signal);
+  }
+}
+
+/** Show several texts in one cell; null if there are none. */
+export function lines(texts: readonly Child[]): Child {
+  return texts.length > 0 && make("ul", { className: "lines" }, ...texts.map((text) => make("li", {}, text)));
+}

@@ -1,0 +1,65 @@
+/** Shows the sites, and invites new ones. */
+
+import { linkTo } from "../../links";
+import { make } from "../../page/elements";
+import { saveFile } from "../../page/saving";
+import { ask, tell } from "../dialog";
+import { moment } from "../numbers";
+import { command, field, hint, link, nameField, twoLines } from "../parts";
+import type { Screen } from "../screen";
+import { type Site, Sites } from "./fleet";
+import { lines, Roster } from "./roster";
+import { changesIn, commandLine, siteState } from "./words";
+
+export function showSites(screen: Screen): Promise<void> {
+  const sites = new Sites(screen.api);
+  const refusal = ({ run_id: run, round, reason }: Site["refusals"][number]) =>
+    make("span", {}, link(linkTo("runs", run), run), `, round ${round}: ${reason}`);
+  return new Roster<Site>(screen, sites, {
+    noun: "site",
+    about: "Organisations that train in their own AWS account or on their own server, within their own policy.",
+    columns: [
+      {
+        title: "Runs in",
+        cell: ({ account, region }) => (account === null ? "its own server" : twoLines(`account ${account}`, region)),
+      },
+      { title: "Tasks", cell: ({ tasks }) => lines(tasks) },
+      { title: "Refusals", look: "text", cell: ({ refusals }) => lines(refusals.map(refusal)) },
+    ],
+    stateOf: siteState,
+    changesOf: (site) => changesIn(siteState(site)),
+    suspension: "It gets no work until you resume it.",
+    revocation:
+      "The site's key stops working, and runs that need the site fail. It needs a new invitation to join again.",
+    add: ["Invite a site", () => invite(screen, sites)],
+  }).open();
+}
+
+async function invite({ signal }: Screen, sites: Sites): Promise<void> {
+  const name = nameField(true);
+  const tasks = make("input", { type: "text", required: true, autocapitalize: "off", spellcheck: false });
+  const account = make("input", { type: "text", inputMode: "numeric", pattern: "[0-9]{12}", title: "12 digits" });
+  const content = [
+    field("Name", name, "Letters, digits, - and _"),
+    field("Tasks", tasks, "The names of the tasks that it may train, separated by commas."),
+    field("AWS account", account, "12 digits. Leave it empty for a site on a server."),
+  ];
+  const work = () => sites.invite(name.value, tasks.value.split(/[\s,]+/).filter(Boolean), account.value || null);
+  const invitation = await ask({ title: "Invite a site", content, action: "Create the invitation", work }, signal);
+  if (invitation === null) {
+    return;
+  }
+  const file = `${name.value}.json`;
+  const save = make("button", { type: "button", className: "primary" }, `Save ${file}`);
+  save.addEventListener("click", () => saveFile(file, `${JSON.stringify(invitation, null, 2)}\n`, "application/json"));
+  const shown = [
+    make(
+      "p",
+      {},
+      `Send this file to the site's owner like a password. It works once, before ${moment(String(invitation["expires_at"]))}. The owner continues with:`,
+    ),
+    command(commandLine("edgetrain", "site", "new", file, "--data", "PLACE")),
+    hint("The invitation is not shown again. The site is listed when it has joined."),
+  ];
+  await tell(`The invitation for ${name.value}`, shown, [save], signal);
+}

@@ -1,0 +1,44 @@
+/** Texts about devices and sites. (Error messages are in `failures.ts`.) */
+
+import { counted } from "../../page/words";
+import type { Tone } from "../parts";
+import type { Change, Device, Site } from "./fleet";
+
+/** Return a device's state. It counts as suspended also if the service has suspended it, after refused updates. */
+export function deviceState({ state, training }: Device): readonly [string, Tone] {
+  if (state === "revoked") {
+    return ["revoked", "bad"];
+  }
+  return state === "suspended" || training.some(({ suspended_at: since }) => since !== null)
+    ? ["suspended", "odd"]
+    : ["enrolled", "good"];
+}
+
+export function siteState({ state }: Site): readonly [string, Tone] {
+  return [
+    state === "left" ? "left or revoked" : state,
+    ({ joined: "good", suspended: "odd", left: "bad" } as const)[state],
+  ];
+}
+
+/** Return the changes that are possible in a state. */
+export function changesIn([, tone]: readonly [string, Tone]): readonly Change[] {
+  return tone === "bad" ? [] : [tone === "odd" ? "resume" : "suspend", "revoke"];
+}
+
+/** List what a device has rejected, and what the service has refused from it. */
+export function refusalsOf({ models, training }: Device): readonly string[] {
+  return [
+    ...training.flatMap(({ task, refused, reason }) =>
+      refused === 0 ? [] : [`${task}: ${counted(refused, "update")} refused in a row${reason ? ` (${reason})` : ""}`],
+    ),
+    ...models.flatMap(({ task, failure }) =>
+      failure === null ? [] : [`${task}: version ${failure.version} failed (${failure.reason})`],
+    ),
+  ];
+}
+
+/** Return a command line in which each word stays one word for a POSIX shell. */
+export function commandLine(...words: readonly string[]): string {
+  return words.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`)).join(" ");
+}

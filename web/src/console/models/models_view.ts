@@ -1,0 +1,181 @@
+/** Shows the published versions of a task's model, and which of them are in use. */
+
+import { linkTo } from "../../links";
+import { fill, make, setText } from "../../page/elements";
+import { disconnectedWords } from "../../retrying";
+import { moment, plain } from "../numbers";
+import { badge, card, code, figures, hint, link, statusLine, toolbar, twoLines } from "../parts";
+import { unitWords } from "../runs/words";
+import type { Screen } from "../screen";
+import { type Column, Table } from "../table";
+import { type Catalogue, type Model, Models, type Rollout, type Version } from "./models";
+import { askPromotion, askRollback, askRollout, showDetails, showFiles } from "./version_dialogs";
+import { metricsOf, modelFigures, originOf, rolloutWords, usesOf } from "./words";
+
+/** Show a task's versions; by default those of the first task. */
+export async function showModels(screen: Screen, task: string | null): Promise<void> {
+  const models = new Models(screen.api);
+  const catalogue = await models.catalogue();
+  const model = catalogue.models.find((one) => one.task === task || task === null);
+  const tabs = catalogue.models.map((one) =>
+    make("a", { href: linkTo("models", one.task), ariaCurrent: one === model ? "true" : null }, one.task),
+  );
+  const tasks = make("nav", { className: "pills", ariaLabel: "Tasks" }, ...tabs);
+  if (model === undefined) {
+    const how = hint("A run publishes a version when it finishes, and so does ", code("edgetrain train"), ".");
+    screen.show(
+      tabs.length > 0 && tasks,
+      card(task === null ? "There are no models yet" : `The task ${task} has no model`, how),
+    );
+    return;
+  }
+  await new ModelView(screen, models, catalogue, model, tasks).more();
+}
+
+/** A version, and the places where it is in use. */
+type Row = Version & { readonly uses: readonly string[] };
+
+class ModelView {
+  readonly #figures = make("div", { id: "model-figures" });
+  readonly #status = statusLine("models-status");
+  readonly #table: Table<Row>;
+  readonly #older: HTMLButtonElement;
+  readonly #rollBack: HTMLButtonElement;
+  readonly #mayRollOut: boolean;
+  #versions: readonly Version[] = [];
+  #next: string | null = null;
+
+  constructor(
+    private readonly screen: Screen,
+    private readonly models: Models,
+    catalogue: Catalogue,
+    private model: Model,
+    tasks: HTMLElement,
+  ) {
+    this.#mayRollOut = screen.rights.operates && catalogue.can_roll_out && model.is_detector;
+    const tools: Column<Row> = { title: "Actions", look: "tools", cell: (row) => this.#tools(row) };
+    this.#table = new Table("Versions", [...COLUMNS, tools], ({ version }) => String(version));
+    this.#older = screen.button("Show older versions", () => this.more());
+    this.#rollBack = screen.button("Roll back devices", async () => {
+      const { task, rollout } = this.model;
+      await this.#rolled(rollout && (await askRollback(screen, models, task, rollout)));
+    });
+    const unsigned = screen.rights.operates && model.is_detector && !catalogue.can_roll_out;
+    screen.show(
+      toolbar(tasks, this.#rollBack),
+      this.#figures,
+      card(
+        `Versions of ${model.task}`,
+        this.#status,
+        this.#table.element,
+        this.#older,
+        unsigned &&
+          hint("This deployment does not let the API sign roll-outs. Use ", code("edgetrain models rollout"), "."),
+      ),
+    );
+    this.#show();
+  }
+
+  /** Load the next page of versions. */
+  async more(): Promise<void> {
+    if (this.model.versions > 0) {
+      const { versions, next } = await this.models.versions(this.model.task, this.#next);
+      this.#versions = [...this.#versions, ...versions];
+      this.#next = next;
+      this.#show();
+    }
+  }
+
+  #show(): void {
+    const { rollout } = this.model;
+    fill(this.#figures, figures(modelFigures(this.model)));
+    this.#table.show(this.#versions.map((version) => ({ ...version, uses: usesOf(this.model, version.version) })));
+    this.#older.hidden = this.#next === null;
+    this.#rollBack.hidden = !this.#mayRollOut || rollout === null || rollout.previous_version === null;
+  }
+
+  #tools(row: Row): HTMLElement {
+    const { screen, model } = this;
+    const tool = (text: string, work: () => Promise<void>) =>
+      screen.button(text, work, { label: `${text}: version ${row.version}` });
+    const mayPromote =
+      screen.rights.operates && model.is_detector && model.endpoint !== null && !row.uses.includes("served");
+    return make(
+      "div",
+      {},
+      mayPromote && tool("Promote", () => this.#promote(row.version)),
+      this.#mayRollOut &&
+        tool("Roll out", async () => this.#rolled(await askRollout(screen, this.models, this.model, row.version))),
+      tool("Details", () => showDetails(screen, model.task, row)),
+      tool("Download", () => showFiles(screen, model.task, row)),
+    );
+  }
+
+  async #promote(version: number): Promise<void> {
+    const promotion = await askPromotion(this.screen, this.models, this.model, version);
+    if (promotion === null) {
+      return;
+    }
+    setText(this.#status, `Promoting version ${version}. This continues if you leave the page.`);
+    try {
+      await this.models.promoted(
+        this.model.task,
+        promotion,
+        (failure) => setText(this.#status, disconnectedWords(failure)),
+        this.screen.signal,
+      );
+    } finally {
+      setText(this.#status, "");
+    }
+    await this.#refresh();
+    setText(this.#status, `The endpoint serves version ${version}.`);
+  }
+
+  async #rolled(rollout: Rollout | null): Promise<void> {
+    await this.#refresh(); // also after a refusal, which may mean that another operator has changed the roll-out
+    if (rollout !== null) {
+      setText(
+        this.#status,
+        `Version ${rollout.version} is rolled out ${rolloutWords(rollout)}. Devices get it when they next ask.`,
+      );
+    }
+  }
+
+  async #refresh(): Promise<void> {
+    const { models } = await this.models.catalogue();
+    this.model = models.find(({ task }) => task === this.model.task) ?? this.model;
+    this.#show();
+  }
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  {
+    title: "Version",
+    cell: ({ version, uses }) =>
+      make(
+        "span",
+        { className: "badges" },
+        make("strong", {}, `Version ${version}`),
+        ...uses.map((use) => badge(use, "good")),
+      ),
+  },
+  {
+    title: "Result",
+    cell: (version) => {
+      const [main] = metricsOf(version);
+      return main === undefined ? null : twoLines(make("strong", {}, main[1]), main[0]);
+    },
+  },
+  {
+    title: "Epsilon",
+    cell: ({ epsilon }) => epsilon && twoLines(plain(epsilon.epsilon), unitWords(epsilon.unit, epsilon.delta)),
+  },
+  {
+    title: "Origin",
+    cell: (version) => {
+      const { run, words } = originOf(version);
+      return run === null ? words : twoLines(link(linkTo("runs", run), run), words);
+    },
+  },
+  { title: "Published", cell: ({ created_at: created }) => moment(created) },
+];

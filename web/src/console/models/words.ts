@@ -1,0 +1,80 @@
+/** Texts about models. (Error messages are in `failures.ts`.) */
+
+import { counted } from "../../page/words";
+import { measured, plain } from "../numbers";
+import type { Figure } from "../parts";
+import type { Model, Rollout, Version } from "./models";
+
+/** Return a task's headline figures: its newest version, and for a detector the versions in use. */
+export function modelFigures({
+  newest,
+  versions,
+  endpoint,
+  rollout,
+  is_detector: isDetector,
+}: Model): readonly Figure[] {
+  const all: Figure[] = [["newest", versionWords(newest), `of ${counted(versions, "version")}`]];
+  if (endpoint !== null) {
+    all.push([
+      "endpoint",
+      versionWords(endpoint.version),
+      endpoint.is_changing ? "a promotion is in progress" : "answers detections",
+    ]);
+  }
+  if (rollout !== null) {
+    all.push([
+      "devices",
+      versionWords(rollout.state === "HALTED" ? rollout.previous_version : rollout.version),
+      rolloutWords(rollout),
+    ]);
+  } else if (isDetector) {
+    all.push(["devices", "none", "nothing is rolled out"]);
+  }
+  return all;
+}
+
+function versionWords(version: number | null): string {
+  return version === null ? "none" : `version ${version}`;
+}
+
+export function rolloutWords({
+  state,
+  version,
+  previous_version: previous,
+  percent,
+  halts_at: haltsAt,
+}: Rollout): string {
+  if (state === "HALTED") {
+    return `version ${version} was halted after it failed on ${counted(haltsAt, "device")}`;
+  }
+  return percent === 100
+    ? "on all devices"
+    : `on ${percent}\u00a0% of the devices; the others have ${versionWords(previous)}`;
+}
+
+/** Name the places where a version is in use. */
+export function usesOf({ endpoint, rollout }: Model, version: number): readonly string[] {
+  const rolling = rollout?.state === "ROLLING";
+  const onDevices =
+    (rolling && rollout.version === version) ||
+    (rollout?.previous_version === version && (!rolling || rollout.percent < 100));
+  return [...(endpoint?.version === version ? ["served"] : []), ...(onDevices ? ["on devices"] : [])];
+}
+
+/** Return the name and value of each metric, the main one first. */
+export function metricsOf({ metrics, shown }: Version): readonly (readonly [name: string, value: string])[] {
+  const all = [...metrics].sort(([one], [other]) => Number(other === shown?.name) - Number(one === shown?.name));
+  return all.map(([name, value]) =>
+    name === shown?.name ? [shown.title.toLowerCase(), measured(value, shown.is_share)] : [name, plain(value)],
+  );
+}
+
+/** Describe where a version comes from. `run` is the federated run that made it, if any. */
+export function originOf({ lineage }: Version): { readonly run: string | null; readonly words: string } {
+  const { run_id: run, training_id: training, base_version: base, round } = lineage;
+  const from = typeof base === "number" ? `, from version ${base}` : "";
+  if (typeof run === "string") {
+    return { run, words: `${typeof round === "number" ? counted(round, "federated round") : "federated"}${from}` };
+  }
+  return { run: null, words: typeof training === "string" ? `central training ${training}${from}` : "imported" };
+}

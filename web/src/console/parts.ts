@@ -1,0 +1,121 @@
+/** The building blocks of the console's views. They have the look of the HTML report (`edgetrain/reporting/style.py`). */
+
+import { type Child, fill, make } from "../page/elements";
+
+let ids = 0;
+
+/** Return an id that no other element has. */
+export function newId(): string {
+  ids += 1;
+  return `part-${ids}`;
+}
+
+export function card(title: string, ...children: readonly Child[]): HTMLElement {
+  return make("section", { className: "card" }, make("h2", {}, title), ...children);
+}
+
+export function hint(...children: readonly Child[]): HTMLElement {
+  return make("p", { className: "hint" }, ...children);
+}
+
+export function link(href: string, text: string, look = ""): HTMLAnchorElement {
+  return make("a", { href, className: look }, text);
+}
+
+export function code(text: string): HTMLElement {
+  return make("code", {}, text);
+}
+
+/** Create the row at the top of a view: what it shows on the left, its buttons on the right. */
+export function toolbar(about: Child, ...tools: readonly Child[]): HTMLElement {
+  return make("div", { className: "toolbar" }, about, make("div", { className: "actions" }, ...tools));
+}
+
+/** Create a line that screen readers announce when its text changes. */
+export function statusLine(id: string): HTMLElement {
+  return make("p", { id, className: "said", role: "status" });
+}
+
+export type Tone = "good" | "bad" | "odd" | "busy" | "plain";
+
+export function badge(text: string, tone: Tone = "plain"): HTMLElement {
+  return make("span", { className: `badge ${tone}` }, text);
+}
+
+/** Create a main text with a smaller one below it. */
+export function twoLines(main: Child, below: Child): HTMLElement {
+  return make("span", { className: "two-lines" }, main, below !== "" && below && make("small", {}, below));
+}
+
+export type Figure = readonly [name: string, value: string, note: string];
+
+/** Create the headline figures of a view. */
+export function figures(all: readonly Figure[]): HTMLElement {
+  const one = ([name, value, note]: Figure) =>
+    make("div", {}, make("dt", {}, name), make("dd", {}, value, make("small", {}, note)));
+  return make("dl", { className: "figures" }, ...all.map(one));
+}
+
+export type Fact = readonly [name: string, value: Child];
+
+/** Create a list of names and values. Those without a value are left out. */
+export function facts(all: readonly Fact[]): HTMLElement {
+  const given = all.filter(([, value]) => value !== null && value !== false);
+  const one = ([name, value]: Fact) => make("div", {}, make("dt", {}, name), make("dd", {}, value));
+  return make("dl", { className: "facts" }, ...given.map(one));
+}
+
+/** Create a form's field with its label, and a hint that screen readers read with it. */
+export function field(label: string, control: HTMLElement, about = ""): HTMLElement {
+  control.id ||= newId();
+  const note = about !== "" && make("small", { id: newId() }, about);
+  if (note) {
+    control.setAttribute("aria-describedby", note.id);
+  }
+  return make("div", { className: "field" }, make("label", { htmlFor: control.id }, label), control, note);
+}
+
+/** Create a checkbox with its label. */
+export function tick(label: string, box: HTMLInputElement): HTMLElement {
+  box.type = "checkbox";
+  return make("label", { className: "tick" }, box, label);
+}
+
+export function menu(options: readonly (readonly [value: string, text: string])[]): HTMLSelectElement {
+  return make("select", {}, ...options.map(([value, text]) => new Option(text, value)));
+}
+
+export function wholeNumber(value: number, min: number, max: number): HTMLInputElement {
+  return make("input", { type: "number", required: true, min: String(min), max: String(max), value: String(value) });
+}
+
+/** Create a field for the name of a run, a device or a site (`ID_PATTERN` in `edgetrain/keys.py`). */
+export function nameField(required: boolean): HTMLInputElement {
+  const [pattern, title] = [
+    "[A-Za-z0-9][A-Za-z0-9_\\-]{0,63}",
+    "Up to 64 letters, digits, - and _, beginning with a letter or digit",
+  ];
+  return make("input", {
+    type: "text",
+    required,
+    pattern,
+    title,
+    autocomplete: "off",
+    autocapitalize: "off",
+    spellcheck: false,
+  });
+}
+
+/** Show a command, with a button that copies it. */
+export function command(text: string): HTMLElement {
+  const shown = make("pre", {}, text);
+  const copy = make("button", { type: "button" }, "Copy");
+  copy.addEventListener("click", () => {
+    getSelection()?.selectAllChildren(shown);
+    navigator.clipboard.writeText(text).then(
+      () => fill(copy, "Copied"),
+      () => fill(copy, "Selected: copy it with your keyboard or menu"),
+    );
+  });
+  return make("div", { className: "command" }, shown, copy);
+}

@@ -1,0 +1,82 @@
+/** Shows several runs in one chart, and follows those that are running. */
+
+import { linkTo } from "../../links";
+import { fill, make } from "../../page/elements";
+import { chart, sample } from "../chart";
+import { measured } from "../numbers";
+import { card, hint, link } from "../parts";
+import type { Screen } from "../screen";
+import { curvesOf } from "./curves";
+import type { Runs } from "./runs";
+import { type WatchedRun, watchRun } from "./watcher";
+
+interface Compared {
+  readonly polling: AbortController;
+  watched: WatchedRun | null;
+}
+
+export class Comparison {
+  readonly #charts = make("div", { id: "compared", className: "charts" });
+  readonly #key = make("ul", { className: "key", ariaLabel: "Runs in the charts" });
+  readonly element = card("Comparison", this.#charts, this.#key);
+  readonly #compared = new Map<string, Compared>();
+
+  constructor(
+    private readonly screen: Screen,
+    private readonly runs: Runs,
+  ) {
+    screen.signal.addEventListener("abort", () => this.choose([]));
+    this.#draw();
+  }
+
+  get ids(): readonly string[] {
+    return [...this.#compared.keys()];
+  }
+
+  choose(ids: readonly string[]): void {
+    for (const [id, { polling }] of this.#compared) {
+      if (!ids.includes(id)) {
+        polling.abort();
+        this.#compared.delete(id);
+      }
+    }
+    for (const id of ids.filter((one) => !this.#compared.has(one) && !this.screen.signal.aborted)) {
+      const compared: Compared = { polling: new AbortController(), watched: null };
+      this.#compared.set(id, compared);
+      const updated = (watched: WatchedRun) => {
+        const isNew = watched.rounds.length !== compared.watched?.rounds.length;
+        compared.watched = watched;
+        if (isNew) {
+          this.#draw();
+        }
+      };
+      // A service that does not respond is reported by the list of runs.
+      void this.screen.load(() =>
+        watchRun(this.runs, id, false, { updated, disconnected: () => undefined }, compared.polling.signal),
+      );
+    }
+    this.#draw();
+  }
+
+  #draw(): void {
+    const all = [...this.#compared];
+    const curves = curvesOf(all.map(([, { watched }]) => watched?.rounds ?? []));
+    const empty = all.length === 0 ? "Tick runs in the table to compare them." : "No measured rounds to show yet.";
+    fill(
+      this.#charts,
+      ...curves.map(({ metric, lines }) => chart(metric.title, metric.is_share, lines)),
+      curves.length === 0 && hint(empty),
+    );
+    const entries = all.map(([id, { watched }], index) => {
+      const result = watched?.run.result;
+      return make(
+        "li",
+        {},
+        sample(index),
+        link(linkTo("runs", id), id),
+        result ? make("span", {}, measured(result.value, result.shown.is_share)) : null,
+      );
+    });
+    fill(this.#key, ...entries);
+  }
+}

@@ -1,0 +1,60 @@
+/** Turns the rounds of runs into the lines of charts. */
+
+import { counted } from "../../page/words";
+import type { Line, Point } from "../chart";
+import { measured } from "../numbers";
+import type { Metric, Round } from "./runs";
+
+const LOSS: Metric = { name: "loss", title: "Loss", is_share: false };
+const EPSILON: Metric = { name: "epsilon", title: "Epsilon", is_share: false };
+
+export interface Curves {
+  readonly metric: Metric;
+  /** A line for each run, without points if the run does not have the metric. */
+  readonly lines: readonly Line[];
+}
+
+/** Return a chart for the main metric of each task, and one for the loss. A single run also gets its band and its epsilon. */
+export function curvesOf(runs: readonly (readonly Round[])[]): readonly Curves[] {
+  const main = runs.flatMap((rounds) => rounds.at(-1)?.shown ?? []);
+  const isSingle = runs.length === 1;
+  const metrics = new Map([...main, LOSS, ...(isSingle ? [EPSILON] : [])].map((metric) => [metric.name, metric]));
+  return [...metrics.values()]
+    .map((metric) => ({
+      metric,
+      lines: runs.map((rounds) => rounds.flatMap((round) => pointOf(round, metric, isSingle))),
+    }))
+    .filter(({ lines }) => lines.some((points) => points.length > 0));
+}
+
+function pointOf({ round, metrics, spread, epsilon }: Round, metric: Metric, hasBand: boolean): Point[] {
+  const value = metric === EPSILON ? epsilon : (metrics.get(metric.name) ?? null);
+  const clients = hasBand ? spread.get(metric.name) : undefined;
+  return value === null ? [] : [{ round, value, ...(clients && { band: [clients.p10, clients.p90] }) }];
+}
+
+/** Describe the chart of a run's main metric, for users who do not see it. */
+export function curveWords(rounds: readonly Round[]): string {
+  const metric = rounds.at(-1)?.shown ?? null;
+  const points = metric === null ? [] : rounds.flatMap((round) => pointOf(round, metric, false));
+  if (metric === null || points.length === 0) {
+    return "";
+  }
+  const values = [...new Set([points.at(0), points.at(-1)] as Point[])].map(
+    ({ round, value }) => `${measured(value, metric.is_share)} after round ${round}`,
+  );
+  const clients = rounds.at(-1)?.spread.get(metric.name)?.clients;
+  const band =
+    clients === undefined
+      ? ""
+      : ` The band: ${counted(clients, "client")} on their own examples, without the best and the worst tenth.`;
+  return `${metric.title} on the test set: ${values.join(", ")}.${band}`;
+}
+
+/** "25.0 % to 75.0 %"; null if no client evaluated the round's model. */
+export function spreadWords({ shown, spread }: Round): string | null {
+  const clients = shown && spread.get(shown.name);
+  return clients
+    ? [...new Set([clients.p10, clients.p90].map((value) => measured(value, shown.is_share)))].join(" to ")
+    : null;
+}

@@ -1,0 +1,120 @@
+/** The view that starts a run: a form, and the estimate for what it says. */
+
+import { Failure, failureOf, messageFor } from "../../failures";
+import { linkTo } from "../../links";
+import { type Child, fill, make } from "../../page/elements";
+import { OneAtATime } from "../../page/one_at_a_time";
+import { counted } from "../../page/words";
+import { ask } from "../dialog";
+import { card, code, figures, hint } from "../parts";
+import type { Screen } from "../screen";
+import { RunForm } from "./run_form";
+import { inputOf } from "./run_input";
+import { type Plan, Runs } from "./runs";
+import { planFigures } from "./words";
+
+/** Time after the last change of a field until the estimate is requested. */
+const TYPING_MILLISECONDS = 500;
+
+export async function showNewRun(screen: Screen): Promise<void> {
+  screen.name("Start a run");
+  const runs = new Runs(screen.api);
+  const options = await runs.options();
+  if (options.tasks.length === 0) {
+    screen.show(
+      card(
+        "There is no task yet",
+        hint("Import data for one first: ", code("edgetrain data import --task digits --clients 20")),
+      ),
+    );
+    return;
+  }
+  const fields = new RunForm(options);
+  const estimate = make("div", { id: "estimate", className: "estimate", ariaLive: "polite" });
+  const start = make("button", { type: "submit", className: "primary" }, "Start");
+  const form = make(
+    "form",
+    { className: "new-run" },
+    make("div", { className: "card" }, ...fields.groups),
+    card("Estimate", estimate, start),
+  );
+  /** Incremented by each change, so that estimates for earlier choices are ignored. */
+  let turn = 0;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+
+  /** Show the estimate for the form's choices. Returns null if there is none, or if they have changed meanwhile. */
+  const plan = async (): Promise<Plan | null> => {
+    clearTimeout(timer);
+    const mine = ++turn;
+    const show = (children: readonly Child[]) => {
+      if (mine === turn) {
+        fill(estimate, ...children);
+        estimate.ariaBusy = null;
+      }
+    };
+    if (!form.checkValidity() || screen.signal.aborted) {
+      show([hint("Correct the form to get an estimate.")]);
+      return null;
+    }
+    try {
+      const planned = await runs.plan(inputOf(fields.choices));
+      show(
+        planned.refusal === null
+          ? described(planned)
+          : [problem(new Failure("run-refused", { detail: planned.refusal }))],
+      );
+      return mine === turn ? planned : null;
+    } catch (error) {
+      show([problem(failureOf(error))]);
+      return null;
+    }
+  };
+  const confirm = async () => {
+    const planned = await plan();
+    if (planned?.refusal !== null || screen.signal.aborted) {
+      return;
+    }
+    const { choices } = fields;
+    const spends =
+      choices.privacy !== "" && hint("Privacy that a run has spent cannot be regained, even if you stop the run.");
+    const title = `Train ${choices.task} for ${counted(choices.rounds, "round")}?`;
+    const work = () => runs.start(inputOf(choices));
+    const id = await ask(
+      { title, content: [...described(planned), spends], action: "Start the run", work },
+      screen.signal,
+    );
+    if (id !== null) {
+      screen.go(linkTo("runs", id));
+    }
+  };
+
+  const once = new OneAtATime([start]);
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    void once.do(() => screen.change(confirm));
+  });
+  form.addEventListener("input", () => {
+    fields.adapt();
+    turn += 1;
+    estimate.ariaBusy = "true";
+    clearTimeout(timer);
+    timer = setTimeout(() => void plan(), TYPING_MILLISECONDS);
+  });
+  fill(estimate, hint("Estimating..."));
+  screen.show(form);
+  await plan();
+}
+
+function described(plan: Plan): readonly Child[] {
+  const [shown, { estimate, no_estimate: why }] = [planFigures(plan), plan];
+  return [
+    shown.length > 0 && figures(shown),
+    why !== null && hint(`No estimate of time and cost: ${why}`),
+    estimate?.is_rough === true && hint("This is rough, because the task has no finished rounds to go by."),
+    ...(estimate?.warnings ?? []).map((warning) => make("p", { className: "warning" }, warning)),
+  ];
+}
+
+function problem(failure: Failure): HTMLElement {
+  return make("p", { className: "warning" }, messageFor(failure).text);
+}

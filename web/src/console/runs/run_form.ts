@@ -1,0 +1,145 @@
+/** The fields of the form for a new run. */
+
+import { fill, make } from "../../page/elements";
+import { counted } from "../../page/words";
+import { plain } from "../numbers";
+import { field, hint, menu, nameField, tick, wholeNumber } from "../parts";
+import { type Choices, waits } from "./run_input";
+import type { Options, Task } from "./runs";
+
+function optionalNumber(placeholder: string, min = "0", step = "any"): HTMLInputElement {
+  return make("input", { type: "number", min, step, placeholder });
+}
+
+function group(title: string, ...children: readonly HTMLElement[]): HTMLFieldSetElement {
+  return make("fieldset", { className: "fields" }, make("legend", {}, title), ...children);
+}
+
+export class RunForm {
+  readonly #task: HTMLSelectElement;
+  readonly #strategy: HTMLSelectElement;
+  readonly #about = hint();
+  readonly #name = nameField(false);
+  readonly #rounds = wholeNumber(10, 1, 10_000);
+  readonly #budget = optionalNumber("no limit");
+  readonly #who = menu([]);
+  readonly #imported = wholeNumber(10, 0, 10_000);
+  readonly #devices = wholeNumber(0, 0, 10_000);
+  readonly #testers = wholeNumber(0, 0, 1000);
+  readonly #wait = optionalNumber("default", "2", "1");
+  readonly #sites = make("fieldset", { className: "ticks" });
+  readonly #privacy = menu([
+    ["", "None"],
+    ["privacy", "Protect whole clients"],
+    ["example_privacy", "Protect single examples"],
+  ]);
+  readonly #epsilon = make("input", { type: "number", required: true, min: "0", max: "50", step: "any", value: "8" });
+  readonly #clipNorm = make("input", { type: "number", min: "0", step: "any", value: "1", placeholder: "default" });
+  readonly #masked = make("input");
+  readonly groups: readonly HTMLElement[];
+
+  constructor(private readonly options: Options) {
+    this.#task = menu(options.tasks.map(({ task }) => [task, task]));
+    this.#task.value = (options.tasks.find(({ clients }) => clients > 0) ?? this.#chosen).task;
+    const strategies = options.strategies.filter((name) => name !== "own"); // it needs a file
+    this.#strategy = menu([["", "The task's default"], ...strategies.map((name) => [name, name] as const)]);
+    this.groups = [
+      group(
+        "Training",
+        field("Task", this.#task),
+        field("Strategy", this.#strategy),
+        field("Rounds", this.#rounds),
+        this.#about,
+        field("Name", this.#name, "Optional. Letters, digits, - and _"),
+        field("Budget in dollars", this.#budget, "The run ends before it would cost more."),
+      ),
+      group(
+        "Clients",
+        field("Who trains", this.#who),
+        this.#sites,
+        field("Imported clients per round", this.#imported, "Lambda functions train them."),
+        field("Devices and browsers per round", this.#devices),
+        field("Clients that test each model", this.#testers, "They need their own test sets."),
+        field("Longest wait in seconds", this.#wait, "For the updates of each round."),
+      ),
+      group(
+        "Privacy",
+        field("Differential privacy", this.#privacy),
+        field("Epsilon", this.#epsilon, "For all rounds. Smaller protects more."),
+        field("Clip norm", this.#clipNorm, "Longer updates or gradients are scaled down."),
+        tick("Mask the updates, so that the service reads only their sum", this.#masked),
+      ),
+    ];
+    this.#task.addEventListener("input", () => this.#fitTask());
+    this.#fitTask();
+    this.adapt();
+  }
+
+  get choices(): Choices {
+    const given = (input: HTMLInputElement) => (input.value === "" ? null : input.valueAsNumber);
+    const ticked = [...this.#sites.querySelectorAll("input")]
+      .filter(({ checked }) => checked)
+      .map(({ value }) => value);
+    return {
+      task: this.#task.value,
+      name: this.#name.value,
+      rounds: this.#rounds.valueAsNumber,
+      strategy: this.#strategy.value,
+      sites: this.#who.value === "sites" ? ticked : null,
+      imported: this.#imported.valueAsNumber,
+      devices: this.#devices.valueAsNumber,
+      testers: this.#testers.valueAsNumber,
+      waitSeconds: given(this.#wait),
+      privacy: this.#privacy.value,
+      epsilon: given(this.#epsilon),
+      clipNorm: given(this.#clipNorm),
+      masked: this.#masked.checked,
+      budget: given(this.#budget),
+    };
+  }
+
+  /** Show only the fields that matter for the current choices. The others are disabled, so that they are not validated. */
+  adapt(): void {
+    const choices = this.choices;
+    const use = (isUsed: boolean, ...controls: readonly (HTMLInputElement | HTMLSelectElement)[]) => {
+      for (const control of controls) {
+        control.disabled = !isUsed;
+        control.parentElement?.toggleAttribute("hidden", !isUsed);
+      }
+    };
+    use(this.#chosen.sites.length > 0, this.#who);
+    use(choices.sites === null, this.#imported, this.#devices, this.#testers);
+    use(waits(choices), this.#wait);
+    use(choices.privacy !== "", this.#epsilon, this.#clipNorm);
+    this.#sites.hidden = choices.sites === null;
+    this.#sites.querySelector("input")?.setCustomValidity(choices.sites?.length === 0 ? "Tick at least one site." : "");
+  }
+
+  get #chosen(): Task {
+    return this.options.tasks[this.#task.selectedIndex] as Task;
+  }
+
+  /** Offer the clients that the selected task has. */
+  #fitTask(): void {
+    const { title, clients, sites, budget, has_trainer: hasTrainer } = this.#chosen;
+    const imported = hasTrainer ? 0 : Math.min(clients, 10);
+    const spent =
+      budget === null ? "" : ` It has spent epsilon ${plain(budget.spent)} of its budget of ${plain(budget.epsilon)}.`;
+    this.#about.textContent = `${title}: ${counted(clients, "imported client")}, ${counted(sites.length, "site")}.${spent}`;
+    this.#imported.value = String(imported);
+    this.#devices.value = imported === 0 ? "1" : "0";
+    fill(
+      this.#who,
+      new Option("Clients and devices", "clients"),
+      new Option("Sites", "sites", false, imported === 0 && sites.length > 0),
+    );
+    fill(
+      this.#sites,
+      make("legend", {}, "Sites"),
+      ...sites.map((site) => tick(site, make("input", { value: site, checked: true }))),
+    );
+    if (budget !== null && this.#privacy.value === "") {
+      this.#privacy.value = "privacy"; // a task with a budget refuses other runs
+    }
+  }
+}

@@ -1,0 +1,249 @@
+/** Shows one run: its figures, the current round, the finished rounds, and its settings. */
+
+import type { Failure } from "../../failures";
+import { linkTo } from "../../links";
+import { fill, make, setText } from "../../page/elements";
+import { disconnectedWords } from "../../retrying";
+import { chart } from "../chart";
+import { measured, moment, plain, timeSpan } from "../numbers";
+import { badge, card, code, facts, figures, hint, link, statusLine, toolbar } from "../parts";
+import type { Screen } from "../screen";
+import { type Column, Table } from "../table";
+import { curvesOf, curveWords, spreadWords } from "./curves";
+import { privacyBadges } from "./run_list";
+import { type Details, type Live, type Round, Runs } from "./runs";
+import { type WatchedRun, watchDetails, watchRun } from "./watcher";
+import {
+  kindsWords,
+  runFigures,
+  type Share,
+  STATUSES,
+  settingsOf,
+  sharesOf,
+  statusWords,
+  sumRefusals,
+  total,
+} from "./words";
+
+/** Number of rounds in the table, until the user asks for all. */
+const NEWEST = 10;
+/** Beginnings of the settings that are shown without being asked for. */
+const MAIN =
+  /^(rounds$|clients_per_round|cohort\.|sites|strategy\.name|privacy\.|example_privacy\.|secure_agg|base_version|client\.(epochs|steps|batch_size|optimizer|learning_rate))/;
+
+export async function showRun(screen: Screen, id: string): Promise<void> {
+  screen.name(`Run ${id}`);
+  await new RunView(screen, id).watch(false);
+}
+
+class RunView {
+  readonly #runs: Runs;
+  readonly #about = make("p", { className: "lead" });
+  readonly #badges = make("div", { id: "run-badges", className: "badges" });
+  readonly #status = statusLine("run-status");
+  readonly #live = make("div", { id: "live", className: "shares" });
+  readonly #figures = make("div", { id: "run-figures" });
+  readonly #results = make("div", { hidden: true });
+  readonly #refused = make("div", { hidden: true });
+  readonly #rounds = make("div", { hidden: true });
+  readonly #settings = make("div", { hidden: true });
+  readonly #model = link("", "Model", "button");
+  readonly #report = make("a", { className: "button", target: "_blank", rel: "noreferrer", hidden: true }, "Report");
+  readonly #noReport = hint();
+  readonly #stop: HTMLButtonElement;
+  readonly #resume: HTMLButtonElement;
+  readonly #all: HTMLButtonElement;
+  #table: Table<Round> | null = null;
+  #polling = new AbortController();
+  #watched: WatchedRun | null = null;
+  #details: Details | null = null;
+  /** Number of finished rounds that are drawn, and the most that the table shows. */
+  #drawn = 0;
+  #listed = NEWEST;
+
+  constructor(
+    private readonly screen: Screen,
+    private readonly id: string,
+  ) {
+    this.#runs = new Runs(screen.api);
+    this.#stop = screen.button("Stop", () => this.#runs.stop(id).then(() => void this.watch(false)));
+    this.#resume = screen.button("Resume", () => this.#runs.resume(id).then(() => void this.watch(true)));
+    this.#all = screen.button("Show all rounds", async () => {
+      this.#listed = Number.POSITIVE_INFINITY;
+      this.#showRounds(this.#watched?.rounds ?? []);
+    });
+    for (const tool of [this.#stop, this.#resume, this.#model]) {
+      tool.hidden = true;
+    }
+    screen.signal.addEventListener("abort", () => this.#polling.abort());
+    screen.show(
+      toolbar(make("div", {}, this.#about, this.#badges), this.#report, this.#model, this.#stop, this.#resume),
+      this.#figures,
+      make("section", { className: "card", ariaLabel: "Status" }, this.#status, this.#live, this.#noReport),
+      ...[this.#results, this.#refused, this.#rounds, this.#settings],
+    );
+    setText(this.#status, "Loading...");
+  }
+
+  /** Follow the run until it ends. `resumed`: it was resumed a moment ago. */
+  async watch(resumed: boolean): Promise<void> {
+    this.#polling.abort();
+    if (this.screen.signal.aborted) {
+      return;
+    }
+    this.#polling = new AbortController();
+    const { signal } = this.#polling;
+    const observer = {
+      updated: (watched: WatchedRun) => this.#update(watched),
+      disconnected: (failure: Failure) => setText(this.#status, disconnectedWords(failure)),
+    };
+    await this.screen.load(() =>
+      watchRun(this.#runs, this.id, resumed, observer, signal).catch((error: unknown) => {
+        setText(this.#status, "This run cannot be shown.");
+        throw error;
+      }),
+    );
+  }
+
+  #update(watched: WatchedRun): void {
+    const isFirst = this.#watched === null;
+    this.#watched = watched;
+    if (isFirst) {
+      const current = () => (this.#watched ?? watched).run;
+      void this.screen.load(() =>
+        watchDetails(this.#runs, current, (details) => this.#showDetails(details), this.screen.signal),
+      );
+    }
+    const { run, rounds, live } = watched;
+    setText(this.#status, statusWords(run, live));
+    this.#showHead(watched);
+    this.#showTools(watched);
+    fill(this.#live, ...(live === null ? [] : sharesOf(live).map(shareBar)));
+    this.#showRefusals(rounds, live);
+    if (rounds.length > this.#drawn) {
+      this.#drawn = rounds.length;
+      this.#showResults(rounds);
+      this.#showRounds(rounds);
+    }
+  }
+
+  #showHead({ run, rounds }: WatchedRun): void {
+    const task = this.#details === null ? run.task : `${this.#details.title} (task ${run.task})`;
+    setText(
+      this.#about,
+      `${task}${run.strategy === null ? "" : `, ${run.strategy}`}, started ${moment(run.started_at)}`,
+    );
+    fill(this.#badges, badge(...STATUSES[run.status]), privacyBadges(run));
+    fill(this.#figures, figures(runFigures(run, rounds, this.#details)));
+  }
+
+  #showTools({ run }: WatchedRun): void {
+    const { runs: mayChange } = this.screen.rights;
+    const hadFocus = [this.#stop, this.#resume].includes(document.activeElement as HTMLButtonElement);
+    this.#stop.hidden = !mayChange || run.status !== "RUNNING";
+    this.#resume.hidden = !mayChange || ["RUNNING", "SUCCEEDED"].includes(run.status);
+    this.#model.hidden = run.model_version === null;
+    this.#model.href = linkTo("models", run.task);
+    if (hadFocus) {
+      [this.#stop, this.#resume, this.#model].find(({ hidden }) => !hidden)?.focus();
+    }
+  }
+
+  #showDetails(details: Details): void {
+    const isFirst = this.#details === null;
+    this.#details = details;
+    const { report, input, client } = details;
+    this.#report.hidden = report === null;
+    this.#report.href = report?.url ?? "";
+    const command = [
+      "A run stores its report when it finishes or fails. Until then: ",
+      code(`edgetrain report ${this.id}`),
+    ];
+    fill(this.#noReport, ...(report === null && this.screen.rights.runs ? command : []));
+    if (this.#watched !== null) {
+      this.#showHead(this.#watched);
+    }
+    if (isFirst) {
+      const settings = settingsOf({ ...input, client });
+      const others = make(
+        "details",
+        {},
+        make("summary", {}, "Other settings"),
+        facts(settings.filter(([name]) => !MAIN.test(name))),
+      );
+      reveal(this.#settings, card("Settings", facts(settings.filter(([name]) => MAIN.test(name))), others));
+    }
+  }
+
+  #showRefusals(rounds: readonly Round[], live: Live | null): void {
+    const refused = sumRefusals([...rounds.flatMap((round) => round.refused), ...(live?.refused ?? [])]);
+    const items = refused.map(({ about, count }) => make("li", {}, `${count} x ${about}`));
+    reveal(
+      this.#refused,
+      items.length > 0 &&
+        card("Refused updates", make("ul", { className: "points", ariaLabel: "Refused updates" }, ...items)),
+    );
+  }
+
+  #showResults(rounds: readonly Round[]): void {
+    const charts = curvesOf([rounds]).map(({ metric, lines }) => chart(metric.title, metric.is_share, lines));
+    const words = make("p", { id: "course-words", className: "hint" }, curveWords(rounds));
+    reveal(
+      this.#results,
+      charts.length > 0 && card("Training results", words, make("div", { className: "charts" }, ...charts)),
+    );
+  }
+
+  #showRounds(rounds: readonly Round[]): void {
+    if (this.#table === null) {
+      this.#table = new Table(
+        "Rounds",
+        roundColumns(rounds[0]?.shown?.title ?? "Result"),
+        ({ round }) => String(round),
+        { stacks: false },
+      );
+      this.#table.element.tBodies[0]?.setAttribute("id", "played-rounds");
+      reveal(this.#rounds, card("Rounds", this.#table.element, this.#all));
+    }
+    this.#table.show(rounds.slice(-this.#listed).reverse());
+    this.#all.hidden = rounds.length <= this.#listed;
+  }
+}
+
+function reveal(place: HTMLElement, content: HTMLElement | false): void {
+  fill(place, content);
+  place.hidden = content === false;
+}
+
+function shareBar({ title, received, places }: Share): HTMLElement {
+  const words = received === null ? `about ${plain(places)}` : `${plain(received)} of ${plain(places)}`;
+  const bar =
+    received !== null &&
+    make("progress", { max: Math.max(places, 1), value: received, ariaLabel: `Updates: ${title}` });
+  return make("div", {}, make("span", {}, title), " ", make("strong", {}, words), bar);
+}
+
+function roundColumns(metric: string): readonly Column<Round>[] {
+  const value = ({ shown, metrics }: Round) => {
+    const found = shown && metrics.get(shown.name);
+    return typeof found === "number" ? measured(found, shown?.is_share ?? false) : null;
+  };
+  const refusals = ({ refused }: Round) =>
+    refused.length === 0 ? null : plain(total(refused.map(({ count }) => count)));
+  return [
+    { title: "Round", cell: ({ round }) => String(round) },
+    { title: metric, look: "number", cell: value },
+    { title: "On clients' data", look: "wide", cell: spreadWords },
+    { title: "Epsilon", look: "number", cell: ({ epsilon }) => (epsilon === null ? null : plain(epsilon)) },
+    {
+      title: "Updates",
+      cell: ({ updates, is_private: isPrivate }) => `${isPrivate ? "about " : ""}${kindsWords(updates)}`,
+    },
+    { title: "Refused", look: "wide", cell: refusals },
+    {
+      title: "Time",
+      look: "wide",
+      cell: ({ seconds, is_private: isPrivate }) => (isPrivate ? null : timeSpan(seconds)),
+    },
+  ];
+}

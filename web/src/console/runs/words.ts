@@ -1,0 +1,188 @@
+/** Texts about runs. (Error messages are in `failures.ts`.) */
+
+import { counted } from "../../page/words";
+import { deadline, dollars, measured, plain, size, timeSpan } from "../numbers";
+import type { Figure, Tone } from "../parts";
+import type { ByKind, Details, Live, Plan, Refused, Round, Run, Waiting } from "./runs";
+
+const KINDS: ReadonlyMap<string, string> = new Map([["lambda", "imported client"]]);
+const STATES: ReadonlyMap<string, string> = new Map([
+  ["training", "clients train"],
+  ["summing", "the updates are summed"],
+  ["testing", "the new model is evaluated"],
+]);
+/** More sites are counted, not named. */
+const NAMED = 5;
+
+export const STATUSES: Readonly<Record<Run["status"], readonly [string, Tone]>> = {
+  RUNNING: ["running", "busy"],
+  SUCCEEDED: ["finished", "good"],
+  ABORTED: ["stopped", "odd"],
+  FAILED: ["failed", "bad"],
+  TIMED_OUT: ["failed", "bad"],
+};
+
+export function statusWords(run: Run, live: Live | null, now = new Date()): string {
+  const { status, rounds_done: done, rounds, model_version: version, error } = run;
+  const published = version === null ? "" : ` The model was published as version ${version}.`;
+  switch (status) {
+    case "RUNNING":
+      if (live === null) {
+        return `${done} of ${counted(rounds, "round")} done.`;
+      }
+      return live.waiting === null
+        ? `Round ${live.round} of ${rounds}: ${STATES.get(live.state) ?? "in progress"}.`
+        : `Round ${live.round} of ${rounds} waits for ${awaited(live.waiting)} until ${deadline(live.waiting.until, now)}.`;
+    case "SUCCEEDED":
+      return `Finished after ${counted(done, "round")}.${published}`;
+    case "ABORTED":
+      return `Stopped after ${done} of ${counted(rounds, "round")}.`;
+    default:
+      return `Failed after ${done} of ${counted(rounds, "round")}.${error === null ? "" : ` ${error}`}`;
+  }
+}
+
+function awaited({ kind, places, received, sites }: Waiting): string {
+  if (sites.length > 0) {
+    const more = sites.length > NAMED ? [`${sites.length - NAMED} more`] : [];
+    return `the ${sites.length === 1 ? "site" : "sites"} ${new Intl.ListFormat("en-GB").format([...sites.slice(0, NAMED), ...more])}`;
+  }
+  const missing = received === null ? null : places - received;
+  const [one, many] = kind === "site" ? ["site", "sites"] : ["device or browser", "devices or browsers"];
+  return missing === null || missing < 1
+    ? many
+    : `${plain(missing)} ${received === 0 ? "" : "more "}${missing === 1 ? one : many}`;
+}
+
+/** The updates that a round has received from one kind of client; null if the run's privacy hides them. */
+export interface Share {
+  readonly title: string;
+  readonly received: number | null;
+  readonly places: number;
+}
+
+/** Count a round's places, also those that no device has taken yet. */
+export function sharesOf({ clients, updates, waiting, is_private: isPrivate }: Live): readonly Share[] {
+  const awaitedKinds = waiting === null ? [] : waiting.kind === "site" ? ["site"] : ["device", "browser"];
+  const shares = [...clients]
+    .filter(([kind]) => !awaitedKinds.includes(kind))
+    .map(([kind, places]) => ({
+      title: kindTitle(kind),
+      received: isPrivate ? null : (updates.get(kind) ?? 0),
+      places,
+    }));
+  const title = waiting?.kind === "site" ? "Sites" : "Devices and browsers";
+  return waiting === null ? shares : [...shares, { title, received: waiting.received, places: waiting.places }];
+}
+
+/** "8 imported clients, 1 browser" */
+export function kindsWords(counts: ByKind): string {
+  return [...counts].map(([kind, count]) => counted(count, KINDS.get(kind) ?? kind)).join(", ") || "none";
+}
+
+function kindTitle(kind: string): string {
+  const name = KINDS.get(kind) ?? kind;
+  return `${name.charAt(0).toUpperCase()}${name.slice(1)}s`;
+}
+
+/** Add up the refusals of several rounds by reason, the most frequent first. */
+export function sumRefusals(refused: readonly Refused[]): readonly Refused[] {
+  const counts = new Map<string, number>();
+  for (const { about, count } of refused) {
+    counts.set(about, (counts.get(about) ?? 0) + count);
+  }
+  return [...counts].map(([about, count]) => ({ about, count })).sort((one, other) => other.count - one.count);
+}
+
+export function total(counts: Iterable<number>): number {
+  return [...counts].reduce((sum, count) => sum + count, 0);
+}
+
+/** "ε 7.96"; null if the run is not private. */
+export function epsilonWords({ privacy }: Run): string | null {
+  if (privacy === null) {
+    return null;
+  }
+  return privacy.epsilon === null ? "ε unknown" : `ε\u00a0${plain(privacy.epsilon)}`;
+}
+
+/** "per client, delta 1e-5" */
+export function unitWords(unit: string, delta: number): string {
+  return `per ${unit}, delta\u00a0${delta.toExponential()}`;
+}
+
+function epsilonFigure({ privacy }: Run): Figure {
+  if (privacy === null) {
+    return ["epsilon", "none", "no differential privacy"];
+  }
+  const planned = privacy.planned_epsilon === null ? "" : ` of ${plain(privacy.planned_epsilon)}`;
+  const spent = privacy.epsilon === null ? "unknown" : `${plain(privacy.epsilon)}${planned}`;
+  return ["epsilon", spent, unitWords(privacy.unit, privacy.delta)];
+}
+
+/** Return a run's headline figures. Those that its privacy hides are left out. */
+export function runFigures(run: Run, rounds: readonly Round[], details: Details | null): readonly Figure[] {
+  const { result, rounds_done: done } = run;
+  const all: Figure[] = [["rounds", `${plain(done)} of ${plain(run.rounds)}`, STATUSES[run.status][0]]];
+  if (result !== null) {
+    all.unshift([
+      result.shown.title.toLowerCase(),
+      measured(result.value, result.shown.is_share),
+      `after round ${done}`,
+    ]);
+  }
+  all.push(epsilonFigure(run));
+  if (rounds.length > 0 && !rounds.some((round) => round.is_private)) {
+    const refused = total(rounds.flatMap((round) => round.refused.map(({ count }) => count)));
+    all.push(
+      [
+        "updates accepted",
+        plain(total(rounds.map(({ updates }) => total(updates.values())))),
+        `${refused === 0 ? "none" : plain(refused)} refused`,
+      ],
+      ["time", timeSpan(total(rounds.map(({ seconds }) => seconds))), `of ${counted(rounds.length, "round")}`],
+    );
+  }
+  if (details !== null) {
+    const { cost } = details;
+    const note =
+      cost !== null && cost.rounds < done ? `of ${counted(cost.rounds, "round")}, on AWS` : "on AWS, by list prices";
+    all.push(cost === null ? ["cost", "private", "it would reveal counts"] : ["cost", dollars(cost.dollars), note]);
+  }
+  return all;
+}
+
+/** Return the figures of an estimate. */
+export function planFigures({ estimate, privacy, example_privacy: examples }: Plan): readonly Figure[] {
+  const all: Figure[] = [];
+  if (estimate !== null) {
+    all.push(
+      ["cost", dollars(estimate.dollars), "on AWS, by list prices"],
+      ["time", timeSpan(estimate.seconds), `${timeSpan(estimate.seconds_per_round)} a round`],
+      ["sent by clients", size(estimate.update_bytes), "updates"],
+    );
+  }
+  const loss = privacy ?? examples;
+  if (loss !== null) {
+    all.push(
+      [
+        "epsilon",
+        loss.epsilon === null ? "none" : plain(loss.epsilon),
+        unitWords(privacy === null ? "example" : "client", loss.delta),
+      ],
+      ["noise", plain(loss.noise_multiplier), "times the clip norm"],
+    );
+  }
+  return all;
+}
+
+/** List settings by their names in a run's input: ["strategy.name", "fedavg"]. Those without a value are left out. */
+export function settingsOf(value: unknown, name = ""): readonly (readonly [string, string])[] {
+  if (value === null || value === undefined || (Array.isArray(value) && value.length === 0)) {
+    return [];
+  }
+  if (typeof value === "object" && !Array.isArray(value)) {
+    return Object.entries(value).flatMap(([key, inner]) => settingsOf(inner, name === "" ? key : `${name}.${key}`));
+  }
+  return [[name, Array.isArray(value) ? value.join(", ") : String(value)]];
+}

@@ -1,0 +1,81 @@
+/** What each view of the console gets: its element, the API, and ways to load and to act. */
+
+import type { Api } from "../api";
+import { failureOf } from "../failures";
+import { type Child, fill, make } from "../page/elements";
+import type { Notice } from "../page/notice";
+import { OneAtATime } from "../page/one_at_a_time";
+import { showTitle } from "../places";
+import type { Rights } from "../signin/rights";
+
+export interface Context {
+  readonly api: Api;
+  readonly notice: Notice;
+  readonly rights: Rights;
+}
+
+export class Screen {
+  readonly api: Api;
+  readonly rights: Rights;
+  readonly #notice: Notice;
+
+  constructor(
+    private readonly root: HTMLElement,
+    { api, notice, rights }: Context,
+    /** Aborted when the user opens another link. After that, nothing of this screen reaches the page. */
+    readonly signal: AbortSignal,
+  ) {
+    this.api = api;
+    this.rights = rights;
+    this.#notice = notice;
+    this.show(make("p", { className: "hint" }, "Loading..."));
+  }
+
+  show(...children: readonly Child[]): void {
+    if (!this.signal.aborted) {
+      fill(this.root, ...children);
+    }
+  }
+
+  /** Set the page's heading. */
+  name(title: string): void {
+    if (!this.signal.aborted) {
+      showTitle(title);
+    }
+  }
+
+  go(link: string): void {
+    if (!this.signal.aborted) {
+      location.hash = link;
+    }
+  }
+
+  /** Do work that only reads. A failure is shown, with a button that repeats the work if that may help. */
+  async load(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (!this.signal.aborted) {
+        this.#notice.show(failureOf(error), () => void this.load(work));
+      }
+    }
+  }
+
+  /** Do work that changes something. A failure is shown even on another screen, because the user relies on the change. */
+  async change(work: () => Promise<void>): Promise<void> {
+    this.#notice.clear();
+    try {
+      await work();
+    } catch (error) {
+      this.#notice.show(failureOf(error));
+    }
+  }
+
+  /** Create a button that ignores clicks until its work is done. `label` is its name if the text does not say enough. */
+  button(text: string, work: () => Promise<void>, { look = "", label = text } = {}): HTMLButtonElement {
+    const button = make("button", { type: "button", className: look, ariaLabel: label === text ? null : label }, text);
+    const once = new OneAtATime([button]);
+    button.addEventListener("click", () => void once.do(() => this.change(work)));
+    return button;
+  }
+}

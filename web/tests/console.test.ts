@@ -1,0 +1,77 @@
+/** What the console's views share: links, rights, numbers and axes. */
+
+import { readdirSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { roundMarks, valueMarks } from "../src/console/axes";
+import { ago, dollars, size } from "../src/console/numbers";
+import { linkTo, parseLink } from "../src/links";
+import { rightsOf } from "../src/signin/rights";
+
+test.each([
+  ["#see", "see"],
+  ["#learn", "learn"],
+  ["#watch", "watch"],
+  ["#review", "review"],
+  ["#handwriting", "learn"],
+  ["#new-run", "watch"],
+  ["", "home"],
+  ["#main", "home"],
+  ["#constructor", "home"],
+  ["#__proto__/x", "home"],
+])("the link '%s' leads to %s", (hash, place) => {
+  expect(parseLink(hash).place).toBe(place);
+});
+
+test("names stay names in a link", () => {
+  const names = ["a,b", "../x?y#z", "<b>%", "é"];
+  expect(parseLink(linkTo("compare", ...names))).toEqual({ place: "watch", page: "compare", names });
+  expect(parseLink("#compare/a,,a,..,%2e,%E0%").names).toEqual(["a", "%E0%"]);
+  expect(parseLink("#runs/").names).toEqual([]);
+});
+
+test.each([
+  [[], ""],
+  [["reviewers"], "reviews"],
+  [["admins"], "runs"],
+  [["operators"], "runs operates"],
+])("the groups %j allow '%s'", (groups, allowed) => {
+  const rights = Object.entries(rightsOf(groups)).filter(([, may]) => may);
+  expect(rights.map(([right]) => right).join(" ")).toBe(allowed);
+});
+
+test("no source file turns a text into HTML", () => {
+  const folder = new URL("../src/", import.meta.url);
+  const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".ts"));
+  const sink =
+    /\b(innerHTML|outerHTML|srcdoc)\s*[:=+]|insertAdjacentHTML|setHTMLUnsafe|document\.write|DOMParser|createContextualFragment/;
+  expect(files.length).toBeGreaterThan(50);
+  expect(files.filter((name) => sink.test(readFileSync(new URL(name, folder), "utf8")))).toEqual([]);
+});
+
+test.each([
+  [[0.29, 0.956], true, [0.2, 0.4, 0.6, 0.8, 1]],
+  [[0.91, 0.93], true, [0.91, 0.915, 0.92, 0.925, 0.93]],
+  [[1, 1], true, [0, 0.2, 0.4, 0.6, 0.8, 1]],
+  [[0.13, 1.87], false, [0, 0.5, 1, 1.5, 2]],
+  [[-3, 1234.5], false, [-500, 0, 500, 1000, 1500]],
+  [[0], false, [0, 0.2, 0.4, 0.6, 0.8, 1]],
+])("the axis for %j", (values, isShare, marks) => {
+  expect(valueMarks(values, isShare)).toEqual(marks);
+});
+
+test("the marks of rounds are whole numbers", () => {
+  expect([2, 7, 15, 10_000].map(roundMarks)).toEqual([
+    [1, 2],
+    [2, 4, 6],
+    [1, 5, 10, 15],
+    [1, 2000, 4000, 6000, 8000, 10_000],
+  ]);
+});
+
+test("numbers are written as in the report", () => {
+  expect([0, 0.00034, 0.015, 0.5, 12].map(dollars)).toEqual(["$0", "$0.00034", "$0.015", "$0.50", "$12.00"]);
+  expect([0, 999, 1000, 23.1e6].map(size).join().replaceAll("\u00a0", " ")).toBe("0 B,999 B,1.0 kB,23.1 MB");
+  const now = new Date("2026-01-02T12:00:00Z");
+  const times = ["2026-01-02T12:00:30Z", "2026-01-02T11:58:30Z", "2026-01-02T09:00:00+00:00", "2025-12-30T12:00:00Z"];
+  expect(times.map((time) => ago(time, now))).toEqual(["just now", "1 minute ago", "3 hours ago", "3 days ago"]);
+});

@@ -1,0 +1,113 @@
+/** Devices and sites in the console: requests, pages and texts. */
+
+import { execFileSync } from "node:child_process";
+import { expect, test } from "vitest";
+import { type Device, Devices, type Page, Sites } from "../src/console/fleet/fleet";
+import { Pager } from "../src/console/fleet/pager";
+import { changesIn, commandLine, deviceState, refusalsOf } from "../src/console/fleet/words";
+import { fakeService } from "./service";
+
+const DEVICE: Device = {
+  device: "d/1",
+  name: "porch",
+  state: "enrolled",
+  seen_at: null,
+  software: "",
+  models: [],
+  training: [],
+};
+const TRAINING = {
+  task: "digits",
+  counted: 4,
+  refused: 3,
+  reason: "UpdateNotFinite",
+  suspended_at: "2026-01-02T03:04:05Z",
+};
+
+test("sends an operator's requests", async () => {
+  const { api, requests } = fakeService(
+    { devices: [DEVICE], next: "a&b", is_complete: false },
+    { devices: [], next: null },
+    DEVICE,
+  );
+  const devices = new Devices(api);
+  const page = await devices.page("", null);
+  expect(page).toEqual({ members: [DEVICE], next: "a&b", isComplete: false });
+  await devices.page("po", page.next);
+  await devices.change(DEVICE, "suspend");
+  await devices.change(DEVICE, "revoke", "typed");
+  await new Sites(api).invite("north", ["sepsis"], null);
+  expect(requests).toEqual([
+    "GET /devices?limit=25",
+    "GET /devices?limit=25&prefix=po&next=a%26b",
+    "POST /devices/d%2F1/suspend",
+    'POST /devices/d%2F1/revoke {"confirm":"typed"}',
+    'POST /sites {"name":"north","tasks":["sepsis"],"account":null}',
+  ]);
+});
+
+/** Return a page of the numbers below 100,000. */
+async function numbers(_: string, next: string | null): Promise<Page<number>> {
+  const first = Number(next);
+  const members = Array.from({ length: 25 }, (_, index) => first + index);
+  return { members, next: first + 25 < 100_000 ? String(first + 25) : null, isComplete: true };
+}
+
+test("pages through 100,000 devices and back, and holds one page", async () => {
+  const pager = new Pager(numbers);
+  await pager.search("");
+  while (pager.page.next !== null) {
+    await pager.forward();
+  }
+  await pager.forward();
+  expect([pager.number, pager.page.members.length, pager.page.members.at(-1)]).toEqual([4000, 25, 99_999]);
+  await pager.back();
+  await pager.reload();
+  expect([pager.number, pager.page.members[0]]).toEqual([3999, 99_950]);
+  await pager.search("9");
+  await pager.back();
+  expect([pager.number, pager.prefix]).toEqual([1, "9"]);
+});
+
+test("a page that fails or arrives late changes nothing", async () => {
+  const late: (() => void)[] = [];
+  const pager = new Pager(async (prefix, next) => {
+    if (prefix === "fails") {
+      throw new Error("offline");
+    }
+    await (prefix === "late" && new Promise<void>((resolve) => late.push(resolve)));
+    return numbers(prefix, next);
+  });
+  const slow = pager.search("late");
+  await pager.search("new");
+  await pager.forward();
+  late[0]?.();
+  await slow;
+  await expect(pager.search("fails")).rejects.toThrow("offline");
+  expect([pager.prefix, pager.number, pager.page.members[0]]).toEqual(["new", 2, 25]);
+});
+
+test.each<[Partial<Device>, string, string[]]>([
+  [{}, "enrolled", ["suspend", "revoke"]],
+  [{ state: "suspended" }, "suspended", ["resume", "revoke"]],
+  [{ training: [TRAINING] }, "suspended", ["resume", "revoke"]],
+  [{ state: "revoked", training: [TRAINING] }, "revoked", []],
+])("a device's state (%#)", (changed, words, changes) => {
+  const state = deviceState({ ...DEVICE, ...changed });
+  expect([state[0], changesIn(state)]).toEqual([words, changes]);
+});
+
+test("lists refused updates and failed versions", () => {
+  const models = [{ task: "objects", version: 1, failure: { version: 2, reason: "no memory" } }];
+  expect(refusalsOf({ ...DEVICE, models, training: [TRAINING, { ...TRAINING, refused: 0 }] })).toEqual([
+    "digits: 3 updates refused in a row (UpdateNotFinite)",
+    "objects: version 2 failed (no memory)",
+  ]);
+});
+
+test("each word of a command stays one word for a shell", () => {
+  const words = ["https://a.example/api", "a b", "it's", "$(echo x)", "`echo y`;", ""];
+  expect(execFileSync("sh", ["-c", commandLine("printf", "%s\\n", ...words)], { encoding: "utf8" })).toBe(
+    `${words.join("\n")}\n`,
+  );
+});

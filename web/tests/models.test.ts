@@ -1,0 +1,95 @@
+/** Models in the console: requests, promotions and texts. */
+
+import { expect, test } from "vitest";
+import { type Model, Models, type Rollout, type Version } from "../src/console/models/models";
+import { metricsOf, modelFigures, originOf, usesOf } from "../src/console/models/words";
+import { messageFor } from "../src/failures";
+import { failureOf, fakeService, refusal } from "./service";
+
+const ROLLOUT: Rollout = {
+  sequence: 4,
+  version: 3,
+  previous_version: 2,
+  percent: 10,
+  state: "ROLLING",
+  chosen: 20,
+  halts_at: 1,
+};
+const MODEL: Model = {
+  task: "objects",
+  versions: 3,
+  newest: 3,
+  is_detector: true,
+  endpoint: { version: 1, is_changing: false },
+  rollout: ROLLOUT,
+};
+const RUNNING = { id: "p/1", status: "RUNNING", error: null } as const;
+const nothing = async () => undefined;
+
+test("sends an operator's requests", async () => {
+  const { api, requests } = fakeService(RUNNING, ROLLOUT);
+  const models = new Models(api);
+  await models.promote("a/b", 2, false);
+  await models.rollBack("objects", await models.rollOut("objects", 3, 10));
+  expect(requests).toEqual([
+    'POST /models/a%2Fb/promotions {"version":2,"force":false}',
+    'POST /models/objects/rollout {"version":3,"percent":10}',
+    'POST /models/objects/rollback {"sequence":4}',
+  ]);
+});
+
+test("follows a promotion to its end, and reports why it failed", async () => {
+  const { api, requests } = fakeService(RUNNING, { ...RUNNING, status: "FAILED", error: "the endpoint did not start" });
+  const failure = await failureOf(
+    new Models(api).promoted("objects", RUNNING, nothing, new AbortController().signal, nothing),
+  );
+  expect(messageFor(failure).text).toBe("The promotion failed: the endpoint did not start.");
+  expect(requests).toEqual(Array(2).fill("GET /models/objects/promotions/p%2F1"));
+});
+
+test.each([
+  [409, "worse_than_constant", "worse-than-constant"],
+  [409, "not_a_detector", "change-refused"],
+  [403, "not_an_operator", "not-an-operator"],
+  [403, "signing_disabled", "change-refused"],
+])("status %i with %s is %s", async (status, code, kind) => {
+  const service = fakeService();
+  service.answers = [refusal(status, code, "no")];
+  expect((await failureOf(new Models(service.api).promote("objects", 1, false))).kind).toBe(kind);
+});
+
+test.each<[Partial<Rollout>, string[], string]>([
+  [{}, ["served", "on devices", "on devices"], "version 3: on 10\u00a0% of the devices; the others have version 2"],
+  [{ percent: 100 }, ["served", "", "on devices"], "version 3: on all devices"],
+  [
+    { percent: 100, state: "HALTED" },
+    ["served", "on devices", ""],
+    "version 2: version 3 was halted after it failed on 1 device",
+  ],
+])("says which versions are in use: %j", (changed, uses, devices) => {
+  const model = { ...MODEL, rollout: { ...ROLLOUT, ...changed } };
+  expect([1, 2, 3].map((version) => usesOf(model, version).join())).toEqual(uses);
+  expect(modelFigures(model).at(-1)?.slice(1).join(": ")).toBe(devices);
+});
+
+test("describes a version's metrics and origin", () => {
+  const shown = { name: "accuracy", title: "Accuracy", is_share: true };
+  const metrics = new Map(Object.entries({ loss: 0.1304, accuracy: 0.956 }));
+  const version: Version = {
+    version: 2,
+    created_at: "",
+    files: [],
+    metrics,
+    lineage: {},
+    shown,
+    epsilon: null,
+    privacy: null,
+  };
+  expect(metricsOf(version).flat()).toEqual(["accuracy", "95.6\u00a0%", "loss", "0.13"]);
+  const lineages = [{ run_id: "monday", round: 15, base_version: 1 }, { training_id: "t-1" }, {}];
+  expect(lineages.map((lineage) => originOf({ ...version, lineage }))).toEqual([
+    { run: "monday", words: "15 federated rounds, from version 1" },
+    { run: null, words: "central training t-1" },
+    { run: null, words: "imported" },
+  ]);
+});

@@ -1,0 +1,407 @@
+/** Watching runs: requests, responses and texts. `fetch` is replaced by a fake service. */
+
+import { beforeEach, expect, test, vi } from "vitest";
+import { curvesOf, curveWords, spreadWords } from "../src/console/runs/curves";
+import { type Choices, inputOf } from "../src/console/runs/run_input";
+import { suggested, withNewest, withOlder } from "../src/console/runs/run_rows";
+import { type Details, type Live, type Round, type Run, Runs } from "../src/console/runs/runs";
+import { type WatchedRun, watchDetails, watchRun } from "../src/console/runs/watcher";
+import {
+  epsilonWords,
+  kindsWords,
+  planFigures,
+  runFigures,
+  settingsOf,
+  sharesOf,
+  statusWords,
+  sumRefusals,
+} from "../src/console/runs/words";
+import { type Failure, messageFor } from "../src/failures";
+import { failureOf, fakeService, refusal, type Service } from "./service";
+
+const RUN = {
+  run_id: "first",
+  task: "digits",
+  status: "RUNNING",
+  rounds_done: 1,
+  rounds: 3,
+  started_at: "2026-01-02T03:04:05.000+00:00",
+  stopped_at: null,
+  model_version: null,
+  error: null,
+  strategy: "fedavg",
+  is_masked: false,
+  privacy: null,
+  result: null,
+};
+
+const ACCURACY = { name: "accuracy", title: "Accuracy", is_share: true, is_error: false };
+
+function round(number: number, accuracy: number): object {
+  return {
+    round: number,
+    updates: { lambda: 8, browser: 1 },
+    refused: [{ reason: "UpdateNotFinite", about: "A tensor holds NaN.", count: number }],
+    metrics: { accuracy, loss: 1 },
+    shown: ACCURACY,
+    spread: number === 1 ? {} : { accuracy: { clients: 10, p10: 0.25, p50: 0.5, p90: 0.75 } },
+    seconds: 2.5,
+  };
+}
+
+const LIVE = {
+  round: 2,
+  state: "training",
+  started_at: "2026-01-02T03:05:05.000+00:00",
+  clients: { lambda: 8, device: 1 },
+  updates: { lambda: 3 },
+  refused: [],
+};
+const RESPONSES = [
+  { run: RUN, rounds: [round(1, 0.5)], after: 1, more: true, live: LIVE },
+  { run: { ...RUN, rounds_done: 2 }, rounds: [round(2, 0.6)], after: 2, more: false, live: null },
+  { run: { ...RUN, status: "SUCCEEDED", rounds_done: 3 }, rounds: [round(3, 0.8)], after: 3, more: false, live: null },
+];
+
+let service: Service;
+let runs: Runs;
+
+beforeEach(() => {
+  service = fakeService(...RESPONSES);
+  runs = new Runs(service.api);
+});
+
+/** Return the first response, with other fields of the run and of the current round. */
+function progressWith(run: object, live: object | null = null) {
+  service.answers = [() => Response.json({ ...RESPONSES[0], run: { ...RUN, ...run }, live })];
+  return runs.progress("first", 0);
+}
+
+/** Watch a run until it has ended. Returns all updates, failures and pauses. */
+async function watched(signal = new AbortController().signal, resumed = false) {
+  const updates: WatchedRun[] = [];
+  const failures: Failure[] = [];
+  const pauses: number[] = [];
+  const observer = {
+    updated: (run: WatchedRun) => updates.push(run),
+    disconnected: (failure: Failure) => failures.push(failure),
+  };
+  await watchRun(runs, "first", resumed, observer, signal, async (seconds) => {
+    pauses.push(seconds);
+  });
+  return { updates, failures, pauses };
+}
+
+test("polls a run until it has ended, and requests each round once", async () => {
+  const { updates, pauses } = await watched();
+  expect(service.requests).toEqual(["GET /runs/first", "GET /runs/first?after=1", "GET /runs/first?after=2"]);
+  expect(updates.map(({ rounds }) => rounds.map(({ round }) => round))).toEqual([[1], [1, 2], [1, 2, 3]]);
+  expect(updates.map(({ live }) => live?.round ?? null)).toEqual([2, null, null]);
+  expect(pauses, "finished rounds are requested immediately").toEqual([0, 3]);
+});
+
+test("retries after failures, without losing rounds", async () => {
+  service.answers.splice(
+    1,
+    0,
+    () => {
+      throw new TypeError("Failed to fetch");
+    },
+    refusal(503, "storage_unavailable", "later"),
+  );
+  const { updates, failures, pauses } = await watched();
+  expect(failures.map(({ kind }) => kind)).toEqual(["unreachable", "busy"]);
+  expect(updates.at(-1)?.rounds.map(({ round }) => round)).toEqual([1, 2, 3]);
+  expect(pauses).toEqual([0, 5, 10, 3]);
+});
+
+test("stops if the run does not exist", async () => {
+  service.answers = [refusal(404, "run_not_found", "there is no run 'first'")];
+  expect((await failureOf(watched())).kind).toBe("run-gone");
+});
+
+test("waits a limited time for a resumed run to be running", async () => {
+  const stopped = () => Response.json({ ...RESPONSES[0], run: { ...RUN, status: "ABORTED" }, more: false });
+  service.answers.unshift(stopped, stopped);
+  expect((await watched(undefined, true)).updates.at(-1)?.run.status).toBe("SUCCEEDED");
+  service.answers = [stopped];
+  expect((await watched(undefined, true)).updates).toHaveLength(10);
+  expect((await watched()).updates).toHaveLength(1);
+});
+
+test("reports nothing after an abort", async () => {
+  const leaving = new AbortController();
+  service.answers.unshift(() => {
+    leaving.abort();
+    return Response.json(RESPONSES[0]);
+  });
+  expect((await watched(leaving.signal)).updates).toEqual([]);
+});
+
+test("fetches the list page by page", async () => {
+  service.answers = [
+    () => Response.json({ runs: [RUN], next: "first" }),
+    () => Response.json({ runs: [], next: null }),
+  ];
+  const page = await runs.page(null);
+  expect(page.runs.map(({ run_id: id, rounds_done: done, rounds }) => [id, done, rounds])).toEqual([["first", 1, 3]]);
+  expect(await runs.page(page.next)).toEqual({ runs: [], next: null });
+  expect(service.requests).toEqual(["GET /runs", "GET /runs?next=first"]);
+});
+
+test("sends an administrator's requests", async () => {
+  service.answers = [() => Response.json({ run_id: "new", how: "started" })];
+  expect(await runs.start({ task: "digits", rounds: 3 })).toBe("new");
+  await runs.resume("a b");
+  await runs.stop("a b");
+  expect(service.requests).toEqual([
+    'POST /runs {"task":"digits","rounds":3}',
+    'POST /runs {"run_id":"a b"}',
+    "POST /runs/a%20b/stop {}",
+  ]);
+});
+
+test.each([
+  [403, "not_an_admin", "Only administrators may do this."],
+  [403, "", "Your account may not do this."],
+  [400, "run_input_invalid", "The service refuses this run: rounds is 0."],
+])("explains a refusal with status %i and code '%s'", async (status, code, words) => {
+  service.answers = [refusal(status, code, "rounds is 0")];
+  expect(messageFor(await failureOf(runs.resume("first"))).text).toContain(words);
+});
+
+test.each([
+  [{ ...RESPONSES[0], run: { ...RUN, rounds_done: "1" } }],
+  [{ ...RESPONSES[0], rounds: [{ ...round(1, 0.5), metrics: { accuracy: null } }] }],
+  [{ ...RESPONSES[0], live: { ...LIVE, clients: [8] } }],
+  [null],
+])("rejects invalid responses (%#)", async (answer) => {
+  service.answers = [() => Response.json(answer)];
+  expect((await failureOf(runs.progress("first", 0))).kind).toBe("unexpected");
+});
+
+test.each([
+  [{}, LIVE, "Round 2 of 3: clients train."],
+  [{}, { ...LIVE, state: "testing" }, "Round 2 of 3: the new model is evaluated."],
+  [{}, null, "1 of 3 rounds done."],
+  [{ status: "SUCCEEDED", model_version: 4 }, null, "Finished after 1 round. The model was published as version 4."],
+  [{ status: "ABORTED" }, null, "Stopped after 1 of 3 rounds."],
+  [{ status: "FAILED", error: "Too few updates." }, null, "Failed after 1 of 3 rounds. Too few updates."],
+])("describes a run's status (%#)", async (fields, live, words) => {
+  service.answers = [() => Response.json({ ...RESPONSES[0], run: { ...RUN, ...fields }, live })];
+  const progress = await runs.progress("first", 0);
+  expect(statusWords(progress.run, progress.live)).toBe(words);
+});
+
+const UNTIL = new Date(2026, 0, 2, 5, 52, 10);
+const WAITING = { kind: "device", places: 3, received: 2, until: UNTIL.toISOString(), sites: [] };
+
+test.each([
+  [{}, "1 more device or browser"],
+  [{ received: 0 }, "3 devices or browsers"],
+  [{ received: null }, "devices or browsers"],
+  [{ kind: "site", received: 1 }, "2 more sites"],
+  [{ kind: "site", sites: ["north"] }, "the site north"],
+  [{ kind: "site", sites: [..."abcdefg"] }, "the sites a, b, c, d, e and 2 more"],
+])("a round that waits says for whom, and until when (%#)", async (waiting, whom) => {
+  const { run, live } = await progressWith({}, { ...LIVE, waiting: { ...WAITING, ...waiting } });
+  expect(statusWords(run, live, UNTIL)).toBe(`Round 2 of 3 waits for ${whom} until 05:52:10.`);
+  expect(statusWords(run, live, new Date(2026, 0, 1))).toContain("until 2 Jan, 05:52.");
+});
+
+test("a round that waits for a third browser is not shown as complete", async () => {
+  const counts = { clients: { lambda: 8, browser: 2 }, updates: { lambda: 8, browser: 2 } };
+  const { live } = await progressWith({}, { ...LIVE, ...counts, waiting: WAITING });
+  expect(sharesOf(live as Live)).toEqual([
+    { title: "Imported clients", received: 8, places: 8 },
+    { title: "Devices and browsers", received: 2, places: 3 },
+  ]);
+});
+
+test("describes the progress over the rounds", async () => {
+  const rounds = (await watched()).updates.at(-1)?.rounds ?? [];
+  const [accuracy, loss, ...others] = curvesOf([rounds]);
+  expect([accuracy?.metric.title, loss?.metric.title, others]).toEqual(["Accuracy", "Loss", []]);
+  expect(accuracy?.lines[0]?.slice(0, 2)).toEqual([
+    { round: 1, value: 0.5 },
+    { round: 2, value: 0.6, band: [0.25, 0.75] },
+  ]);
+  expect(curveWords(rounds)).toBe(
+    "Accuracy on the test set: 50.0\u00a0% after round 1, 80.0\u00a0% after round 3. " +
+      "The band: 10 clients on their own examples, without the best and the worst tenth.",
+  );
+  expect(rounds.map(spreadWords).slice(0, 2)).toEqual([null, "25.0\u00a0% to 75.0\u00a0%"]);
+  expect(curvesOf([[]])).toEqual([]);
+  expect([kindsWords(rounds[0]?.updates ?? new Map()), kindsWords(new Map())]).toEqual([
+    "8 imported clients, 1 browser",
+    "none",
+  ]);
+  expect(sumRefusals(rounds.flatMap(({ refused }) => refused))).toEqual([{ about: "A tensor holds NaN.", count: 6 }]);
+});
+
+async function roundsOf(...rounds: readonly object[]): Promise<readonly Round[]> {
+  service.answers = [() => Response.json({ ...RESPONSES[0], rounds })];
+  return (await runs.progress("first", 0)).rounds;
+}
+
+test("an error metric has its own unit and chart, and each run keeps its line in all charts", async () => {
+  const shown = { name: "mae", title: "Mean absolute error", is_share: false, is_error: true };
+  const spread = { mae: { clients: 4, p10: 2, p50: 2, p90: 2 } };
+  const errors = await roundsOf(
+    ...[1234.5, 3.214].map((mae, index) => ({ ...round(index + 1, 0), metrics: { loss: 9, mae }, spread, shown })),
+  );
+  expect(curveWords(errors)).toContain("1,235 after round 1, 3.21 after round 2");
+  expect(errors.map(spreadWords), "equal ends are one number").toEqual(["2", "2"]);
+  const charts = curvesOf([errors, await roundsOf(round(1, 0.5))]);
+  expect(charts.map(({ metric, lines }) => [metric.name, ...lines.map(({ length }) => length)])).toEqual([
+    ["mae", 2, 0],
+    ["accuracy", 0, 1],
+    ["loss", 2, 1],
+  ]);
+});
+
+test("describes no chart if the service names no metric", async () => {
+  expect(curveWords(await roundsOf({ ...round(1, 0.5), shown: undefined }))).toBe("");
+});
+
+const DETAILS: Details = {
+  title: "Digits",
+  input: {},
+  client: {},
+  site_count: 0,
+  cost: { dollars: 0.0123, rounds: 1 },
+  report: null,
+};
+
+test("a run's figures", async () => {
+  const { run, rounds } = await progressWith({ result: { shown: ACCURACY, value: 0.5 } });
+  expect(runFigures(run, rounds, DETAILS)).toEqual([
+    ["accuracy", "50.0\u00a0%", "after round 1"],
+    ["rounds", "1 of 3", "running"],
+    ["epsilon", "none", "no differential privacy"],
+    ["updates accepted", "9", "1 refused"],
+    ["time", "2.5\u00a0s", "of 1 round"],
+    ["cost", "$0.012", "on AWS, by list prices"],
+  ]);
+});
+
+test("a private run shows its epsilon, and no figure that its privacy hides", async () => {
+  const { run } = await progressWith({ privacy: { unit: "client", epsilon: 7.961, planned_epsilon: 8, delta: 1e-5 } });
+  const rounds = await roundsOf({ ...round(1, 0.2), metrics: {}, epsilon: 7.961, is_private: true });
+  expect(epsilonWords(run)).toBe("ε\u00a07.96");
+  expect(runFigures(run, rounds, { ...DETAILS, cost: null }).slice(1)).toEqual([
+    ["epsilon", "7.96 of 8", "per client, delta\u00a01e-5"],
+    ["cost", "private", "it would reveal counts"],
+  ]);
+  expect(curvesOf([rounds]).map(({ metric }) => metric.title)).toEqual(["Epsilon"]);
+});
+
+test("fetches details only when they exist, have changed, are incomplete, or their link is about to expire", async () => {
+  vi.useFakeTimers();
+  const { run } = await progressWith({ rounds_done: 3 });
+  const done = { ...run, status: "SUCCEEDED" } as const;
+  const states: Run[] = [{ ...run, strategy: null }, run, run, run, run, done, done, done];
+  const [covered, fetched, ended] = [[1, 2, 2, 3, 3], [] as number[], new AbortController()];
+  let turn = 0;
+  const details = async () => ({ ...DETAILS, cost: { dollars: 1, rounds: covered.shift() ?? 0 } });
+  await watchDetails(
+    { details },
+    () => states[turn] as Run,
+    () => fetched.push(turn),
+    ended.signal,
+    async () => {
+      turn += 1;
+      vi.advanceTimersByTime(turn === 7 ? 600_000 : 1);
+      if (turn === states.length) {
+        ended.abort();
+      }
+    },
+  );
+  vi.useRealTimers();
+  expect(fetched).toEqual([1, 2, 3, 5, 7]);
+});
+
+test("lists settings by their names in the input", () => {
+  const input = {
+    rounds: 3,
+    privacy: null,
+    strategy: { name: "fedavg", tau: null },
+    sites: ["a", "b"],
+    local_layers: [],
+    shuffle: false,
+  };
+  expect(settingsOf(input).map((setting) => setting.join("="))).toEqual([
+    "rounds=3",
+    "strategy.name=fedavg",
+    "sites=a, b",
+    "shuffle=false",
+  ]);
+});
+
+const CHOICES: Choices = {
+  ...{
+    task: "digits",
+    name: "",
+    rounds: 3,
+    strategy: "",
+    sites: null,
+    imported: 8,
+    devices: 0,
+    testers: 0,
+    waitSeconds: 60,
+  },
+  ...{ privacy: "", epsilon: 8, clipNorm: 1, masked: false, budget: null },
+};
+const IMPORTED = { clients_per_round: 8, evaluation_clients: 0 };
+
+test.each<[Partial<Choices>, object]>([
+  [{}, IMPORTED],
+  [
+    { devices: 2, testers: 5 },
+    { cohort: { lambda: 8, device: 2 }, evaluation_clients: 5, device_wait_seconds: 60 },
+  ],
+  [
+    { sites: ["north"], waitSeconds: null, masked: true },
+    { sites: ["north"], secure_aggregation: true },
+  ],
+  [
+    { name: "a", strategy: "fedadam", budget: 2 },
+    { ...IMPORTED, run_id: "a", strategy: { name: "fedadam" }, budget_dollars: 2 },
+  ],
+  [{ privacy: "privacy" }, { ...IMPORTED, privacy: { epsilon: 8, clip_norm: 1 } }],
+  [
+    { privacy: "example_privacy", clipNorm: null },
+    { ...IMPORTED, example_privacy: { epsilon: 8 } },
+  ],
+])("the form's choices become a run's input: %j", (choices, input) => {
+  expect(inputOf({ ...CHOICES, ...choices })).toEqual({ task: "digits", rounds: 3, ...input });
+});
+
+test("an estimate's figures", async () => {
+  const estimate = {
+    seconds: 600,
+    seconds_per_round: 6,
+    update_bytes: 23e6,
+    dollars: 1234.5,
+    is_rough: true,
+    warnings: [],
+  };
+  service.answers = [
+    () =>
+      Response.json({ refusal: null, estimate, example_privacy: { epsilon: 2, delta: 1e-5, noise_multiplier: 1.234 } }),
+  ];
+  const shown = planFigures(await runs.plan({}));
+  expect(shown.map(([, value]) => value)).toEqual(["$1,234.50", "10.0\u00a0min", "23.0\u00a0MB", "2", "1.23"]);
+  expect(shown[3]?.[2]).toContain("per example");
+});
+
+test("the list keeps older pages when it is refreshed, unless runs could be missing between them", async () => {
+  const { run } = await progressWith({ result: { shown: ACCURACY, value: 0.5 } });
+  const page = (ids: string, next: string | null) => ({ runs: [...ids].map((id) => ({ ...run, run_id: id })), next });
+  const loaded = withOlder(page("dc", "c"), page("cba", null));
+  expect(loaded).toEqual(page("dcba", null));
+  expect(withNewest(loaded, page("ed", "d"))).toEqual(page("edcba", null));
+  expect(withNewest(loaded, page("gf", "f"))).toEqual(page("gf", "f"));
+  const others = [{ result: null }, {}, { task: "other" }, { rounds_done: 5000 }, {}];
+  expect(suggested(others.map((changed, id) => ({ ...run, ...changed, run_id: String(id) })))).toEqual(["1", "4"]);
+});
