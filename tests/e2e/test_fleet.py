@@ -85,7 +85,7 @@ def test_a_site_from_its_invitation_to_its_revocation(site: Site, see: Open, pla
     saving.value.save_as(tmp_path / "north.json")
     assert list(json.loads((tmp_path / "north.json").read_text())["tasks"]) == [TASK]
     tab.get_by_role("button", name="Close", exact=True).click()
-    edgetrain.new_site(tmp_path / "north.json", str(tmp_path), policy=tmp_path / "site.toml").join()
+    edgetrain.new_site(tmp_path / "north.json", str(tmp_path), file=tmp_path / "site.toml").join()
     row = found(tab, "north")
     expect(row).to_contain_text("its own server")
     assert Looking("desktop").at("sites", tab) == []

@@ -13,20 +13,36 @@ TIME = "2026-01-02T03:04:05+00:00"
 METRIC = {"name": NAME, "title": NAME, "is_share": True}
 RUN = {
     **dict.fromkeys(("run_id", "task", "error", "strategy"), NAME),
-    **{"status": "FAILED", "rounds_done": 1, "rounds": 2, "started_at": TIME, "is_masked": True},
+    "status": "FAILED",
+    "rounds_done": 1,
+    "rounds": 2,
+    "started_at": TIME,
+    "is_masked": True,
     "privacy": {"unit": NAME, "epsilon": 1, "delta": 1e-5},
     "result": {"shown": METRIC, "value": 0.5},
 }
 ROUND = {
-    **{"round": 1, "updates": {"lambda": 1}, "metrics": {NAME: 0.5}, "shown": METRIC, "spread": {}, "seconds": 1},
+    "round": 1,
+    "updates": {"lambda": 1},
+    "metrics": {NAME: 0.5},
+    "shown": METRIC,
+    "spread": {},
+    "seconds": 1,
     "refused": [{"about": NAME, "count": 1}],
 }
 VERSION = {
-    **{"version": 1, "created_at": TIME, "files": [{"name": NAME, "size": 1}], "metrics": {NAME: 1}, "shown": METRIC},
+    "version": 1,
+    "created_at": TIME,
+    "files": [{"name": NAME, "size": 1}],
+    "metrics": {NAME: 1},
+    "shown": METRIC,
     "lineage": {"run_id": NAME, NAME: NAME},
 }
 DEVICE = {
-    **{"device": NAME, "name": NAME, "state": "enrolled", "software": NAME},
+    "device": NAME,
+    "name": NAME,
+    "state": "enrolled",
+    "software": NAME,
     "models": [{"task": NAME, "failure": {"version": 1, "reason": NAME}}],
     "training": [{"task": NAME, "counted": 1, "refused": 1, "reason": NAME}],
 }

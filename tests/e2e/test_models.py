@@ -14,7 +14,7 @@ from tests.integration.federation.conftest import TASK, Player
 
 def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: Player, tmp_path: Path) -> None:
     assert player.play("origin", rounds=1, clients_per_round=2).status == "SUCCEEDED"
-    version = find_model(player.federation, TASK, None)
+    version = find_model(player.federation, TASK)
     tab = see().page
     tab.goto(f"{site.url}/#models/{TASK}")
     row = tab.get_by_role("row").filter(has=tab.get_by_role("link", name="origin"))
