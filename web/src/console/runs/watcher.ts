@@ -1,0 +1,85 @@
+/** Polls a run until it has ended. */
+
+import type { Failure } from "../../failures";
+import { type Pause, poll } from "../../retrying";
+import type { Details, Live, Round, Run, Runs } from "./runs";
+
+/** Seconds between two requests. */
+const SECONDS = 3;
+/** Number of requests within which a resumed run has to be running again. */
+const MOST_REQUESTS = 10;
+
+/** A run with all its rounds. */
+export interface WatchedRun {
+  readonly run: Run;
+  /** The finished rounds, in order. */
+  readonly rounds: readonly Round[];
+  readonly live: Live | null;
+}
+
+export interface Observer {
+  updated(watched: WatchedRun): void;
+  /** Called if the service does not respond. The request will be retried. */
+  disconnected(failure: Failure): void;
+}
+
+/** Poll a run until it has ended or `signal` is aborted. Throws a `Failure` that is not temporary.
+ *
+ * Set `resumed` if the run was resumed a moment ago: it may take a while until its status is RUNNING again.
+ */
+export async function watchRun(
+  runs: Pick<Runs, "progress">,
+  id: string,
+  resumed: boolean,
+  observer: Observer,
+  signal: AbortSignal,
+  pause?: Pause,
+): Promise<void> {
+  let remaining = resumed ? MOST_REQUESTS : 0;
+  let rounds: readonly Round[] = [];
+  let after = 0;
+  const request = async (): Promise<number | null> => {
+    const progress = await runs.progress(id, after);
+    if (signal.aborted) {
+      return null;
+    }
+    rounds = [...rounds, ...progress.rounds];
+    after = progress.after;
+    observer.updated({ run: progress.run, rounds, live: progress.live });
+    if (progress.more) {
+      return 0;
+    }
+    const running = progress.run.status === "RUNNING";
+    remaining = running ? 0 : remaining - 1;
+    return running || remaining > 0 ? SECONDS : null;
+  };
+  await poll(request, (failure) => observer.disconnected(failure), signal, pause);
+}
+
+/** Seconds after which details are fetched again, because the report's URL is valid for 15 minutes. */
+const FRESH_SECONDS = 600;
+
+/** Fetch a run's details whenever `current` shows that they have changed, until `signal` is aborted. */
+export async function watchDetails(
+  runs: Pick<Runs, "details">,
+  current: () => Run,
+  updated: (details: Details) => void,
+  signal: AbortSignal,
+  pause?: Pause,
+): Promise<void> {
+  let last = { state: "", at: 0, covered: 0 };
+  const request = async (): Promise<number> => {
+    const { run_id: id, status, rounds_done: done, strategy } = current();
+    const state = `${status} ${done}`;
+    if (strategy === null || (state === last.state && Date.now() - last.at < FRESH_SECONDS * 1000)) {
+      return 1;
+    }
+    const details = await runs.details(id);
+    const covered = details.cost?.rounds ?? done;
+    const isGrowing = covered < done && covered > last.covered; // the cost of a long run is added up over several requests
+    last = { state: isGrowing ? "" : state, at: Date.now(), covered };
+    updated(details);
+    return SECONDS;
+  };
+  await poll(request, () => undefined, signal, pause); // a service that does not respond is reported by `watchRun`
+}
