@@ -10,6 +10,7 @@ from tests.platforms.drivers import PATIENCE_SECONDS, Send
 PAUSE_SECONDS = 0.3
 #: WebDriver's key of an element's id.
 ELEMENT = "element-6066-11e4-a52e-4f735466cecf"
+ENTER = "\ue007"
 SHOWN_TEXT = (
     "const found = document.querySelector(arguments[0]); return found?.getClientRects().length ? found.innerText : null"
 )
@@ -52,6 +53,17 @@ class Tab:
     def type(self, selector: str, text: str) -> None:
         """Type into a field. For a field of files, `text` is the path of the file to choose."""
         self.send("ElementSendKeys", id=self.script(CENTRED, selector)[ELEMENT], text=text)
+
+    def press(self, selector: str) -> None:
+        """Press Enter on an element. A click could miss one that moves while other parts of the page load."""
+        self.wait(selector)
+        self.type(selector, ENTER)
+
+    def answer(self, text: str) -> None:
+        """Type into the field of a dialog, and confirm."""
+        self.wait("dialog input")
+        self.type("dialog input", text)
+        self.click("dialog [type=submit]")
 
     def sign_in(self, url: str, name: str, password: str) -> None:
         """Open the app and sign in. From then on the page records its problems."""

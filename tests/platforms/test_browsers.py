@@ -1,6 +1,7 @@
 """The web app's main flows in Firefox and WebKit. Each test leaves a picture of the screen in `build/platforms/`."""
 
 import re
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,9 +12,10 @@ from edgetrain.cli.commands.up import furnish
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.sdk.sign_in import connect_sign_in
 from edgetrain.sdk.users import invite
-from tests.deployed_devices import enrolled_device
+from localcloud.tests.waiting import LONG_PAUSE, eventually
+from tests.integration.cli.conftest import Shell
 from tests.integration.federation.conftest import TASK, Player
-from tests.platforms.drivers import BROWSERS, screen
+from tests.platforms.drivers import BROWSERS, PATIENCE_SECONDS, screen
 from tests.platforms.masked_runs import check_masked_round, open_masked_round
 from tests.platforms.tab import Tab
 from tests.session_cloud import Cloud, say
@@ -38,9 +40,9 @@ def display() -> Iterator[str]:
 
 @pytest.fixture(scope="module", params=BROWSERS)
 def signed_in(request, display: str, cloud: Cloud, url: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Tab]:
-    """Start a browser, and sign in as a new admin."""
+    """Start a browser, and sign in as a new operator."""
     name = request.param
-    invite(connect_sign_in(cloud.connection), name, password=PASSWORD, groups=["admins"])
+    invite(connect_sign_in(cloud.connection), name, password=PASSWORD, groups=["operators"])
     with BROWSERS[name](display, tmp_path_factory.mktemp(name)) as send:
         tab = Tab(name, send)
         tab.sign_in(url, name, PASSWORD)
@@ -90,3 +92,34 @@ def test_drawings_train_a_masked_round(tab: Tab, player: Player) -> None:
     tab.wait("#round-ended", "Round 1: your update counts")
     assert tab.text("#sent-masked")
     check_masked_round(player, run, tab.browser, "browser")
+    eventually(lambda: tab.wait("#guess-letter").isdigit(), "the model guesses", PATIENCE_SECONDS, pause=LONG_PAUSE)
+
+
+def test_the_page_of_a_run(tab: Tab, finished: str) -> None:
+    tab.click("#to-watch")
+    tab.press(f"#at-watch table a[href='#runs/{finished}']")
+    tab.wait("#run-status", "Finished after 2 rounds.")
+    tab.wait("#played-rounds tr:nth-child(2)")
+    assert "masked" in tab.text("#run-badges")
+    assert tab.script("return document.querySelector('#at-watch .chart polyline').getBoundingClientRect().width") > 100
+
+
+def test_a_model_and_its_origin(tab: Tab, finished: str) -> None:
+    tab.script("location.hash = arguments[0]", f"#models/{TASK}")
+    tab.press(f"#at-models tr:has(a[href='#runs/{finished}']) button[aria-label^=Details]")
+    assert finished in tab.wait("dialog", "Lineage")
+    tab.click("dialog .actions button")
+
+
+def test_a_device_is_enrolled_and_revoked(tab: Tab, cloud: Cloud, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path))
+    name, shell = f"porch-{tab.browser}", Shell(cloud.data_dir)
+    tab.click("#to-devices")
+    tab.click("#at-devices button.primary")
+    tab.answer(name)
+    shell.run(*shlex.split(tab.wait("dialog pre"))[1:])
+    tab.click("dialog .actions button:last-child")
+    tab.click("#at-devices [role=search] [type=submit]")
+    tab.click(f"button[aria-label='Revoke {name}']")
+    tab.answer(name)
+    tab.wait("#roster-status", f"{name} is revoked.")
