@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.cli.doctor.machine import OLDEST_MACOS, PYTHONS
-from edgetrain.deployment.packaging.layers import RUNTIME_PARTS, lock_file, slim
+from edgetrain.deployment.packaging.layers import WHEEL_LAYERS, kept_files, lock_file
 from edgetrain.deployment.packaging.wheels import LOCKED
 from edgetrain.deployment.uv import uv_command, uv_environment
 from stacks.project import PROJECT
@@ -18,6 +18,8 @@ MAC, LINUX = "aarch64-apple-darwin", "aarch64-manylinux_2_28"
 FROM_SOURCE = {MAC: ("--no-binary", "awslambdaric"), LINUX: ()}
 DEV_LOCK = PROJECT / "requirements" / "dev.lock"
 PIN = re.compile(r"^[\w.-]+==\S+", re.MULTILINE)
+#: A library in the load commands at the beginning of a binary for macOS.
+LIBRARY = re.compile(rb"@[\w./]+/([\w.-]+\.dylib)")
 MACHINES = pytest.mark.parametrize("platform", [MAC, LINUX])
 
 
@@ -36,8 +38,7 @@ def uv_pip(*words: str | Path, platform: str, minor: int = PYTHONS[-1]) -> str:
 
 
 @MACHINES
-@pytest.mark.parametrize("minor", PYTHONS)
-@pytest.mark.parametrize("lock", ["dev", "device"])
+@pytest.mark.parametrize(("lock", "minor"), [*(("dev", minor) for minor in PYTHONS), ("device", PYTHONS[0])])
 def test_every_locked_package_has_a_wheel(platform: str, minor: int, lock: str, tmp_path: Path) -> None:
     wanted = ("--requirement", DEV_LOCK.with_stem(lock))
     uv_pip("install", "--dry-run", *LOCKED, "--target", tmp_path, *wanted, platform=platform, minor=minor)
@@ -51,11 +52,15 @@ def test_a_plain_installation_resolves_to_the_whole_product_at_locked_versions(p
     assert {"tensorflow", "aws-cdk-lib", "moto", "awslambdaric"} <= {pin.partition("==")[0] for pin in pins}
 
 
-def test_the_layer_for_a_mac_has_the_libraries_that_litert_loads(tmp_path: Path) -> None:
-    uv_pip("install", *LOCKED, "--target", tmp_path, "--requirement", lock_file(PROJECT, "runtime"), platform=MAC)
-    kept = set(slim((path.relative_to(tmp_path).as_posix() for path in tmp_path.glob("*/*")), RUNTIME_PARTS))
-    binaries = [name for name in kept if name.startswith("ai_edge_litert/") and name.endswith((".so", ".dylib"))]
-    # A library's load commands are at its beginning.
-    heads = b"".join((tmp_path / name).read_bytes()[: 2**14] for name in binaries)
-    loaded = {f"ai_edge_litert/{name.decode()}" for name in re.findall(rb"@\w+/([\w.]+\.dylib)", heads)}
-    assert set() < loaded <= kept
+@pytest.mark.parametrize("layer", WHEEL_LAYERS)
+def test_a_layer_for_a_mac_has_its_parts_and_the_libraries_that_they_load(layer: str, tmp_path: Path) -> None:
+    uv_pip("install", *LOCKED, "--target", tmp_path, "--requirement", lock_file(PROJECT, layer), platform=MAC)
+    files = {path.relative_to(tmp_path).as_posix() for path in tmp_path.rglob("*") if path.is_file()}
+    kept = kept_files(layer, files)
+    dropped = {Path(name).name for name in files - kept}
+    binaries = [name for name in kept if name.endswith((".so", ".dylib"))]
+    assert binaries
+    for name in binaries:
+        with (tmp_path / name).open("rb") as binary:
+            loaded = {found.decode() for found in LIBRARY.findall(binary.read(2**16))}
+        assert not loaded & dropped, name

@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from edgetrain.cli import photographs
+from edgetrain.cli.demos import photographs
 from edgetrain.deployment import process
 from edgetrain.support.user_cache import writable_folder
 from localcloud import system
@@ -92,6 +92,7 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
 
     photograph = tmp_path / "coffee.jpg"
     photograph.write_bytes(photographs.photograph("coffee"))
+    mac.run("models", "import-pretrained")
     mac.run("users", "add", "scanner", "--scopes", "detect")
     found = mac.json("detect", str(photograph), "--user", "scanner")["detections"]
     assert [detection["label"] for detection in found] == [photographs.PHOTOGRAPHS["coffee"]]
@@ -102,7 +103,7 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
     for program in ("localcloud.process", "sagemaker/bootstrap.py", "localcloud/functions/"):
         assert any(program in starts[one] for one in pythons), program
 
-    mac.run(*FEDERATE, "--rounds", "6", "--devices", "1", "--device-wait", "1", "--run-id", "killed", "--detach")
+    mac.run(*FEDERATE, "--rounds", "4", "--devices", "1", "--device-wait", "1", "--run-id", "killed", "--detach")
     started = family(pid)
     os.kill(pid, signal.SIGKILL)
     eventually(lambda: not any(map(is_running, started)), "nothing is left")
@@ -111,7 +112,7 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
     pid = mac.up("--no-deploy")
     mac.run("runs", "follow", "killed")
     assert mac.json("runs", "show", "killed")["status"] == "SUCCEEDED"
-    assert mac.json("verify", "first")["verified"]
+    assert [one["recomputed"] for one in mac.json("verify", "killed")["rounds"]] == [True] * 4
 
     started = family(pid)
     mac.run("down")

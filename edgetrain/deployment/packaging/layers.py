@@ -63,9 +63,13 @@ RUNTIME_PARTS: Final = (
 )
 #: The privacy accounting, and the part of NumPy that SciPy loads and `dependencies` lacks.
 ACCOUNTING_PARTS: Final = (
-    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "scipy.libs/*", "tree/*", "wrapt/*"),
+    *("absl/*", "attr/*", "attrs/*", "dp_accounting/*", "mpmath/*", "scipy/*", "tree/*", "wrapt/*"),
     *("[!n]*.dist-info/*", "numpy/f2py/*"),
 )
+#: Layer -> its parts, if it does not have whole wheels. Each part has to exist.
+PARTS: Final = {"runtime": RUNTIME_PARTS, "accounting": ACCOUNTING_PARTS}
+#: Layer -> files that it has, too, if the target's wheels have them. On macOS, SciPy's libraries are inside the package.
+SPARED: Final = {"accounting": ("scipy.libs/*",), "site": PICTURE_FORMATS}
 #: Layers of wheels -> True if the wheels' own requirements are locked with them. (LiteRT's are for its tools, and dp-accounting's are
 #: listed individually.)
 WHEEL_LAYERS: Final = {
@@ -110,15 +114,8 @@ def build_layers(target: Target, application: Path, cache: Path | None = None) -
     cache = cache or application / CACHE
     if find_compiler(target.python) is None:
         sys.stderr.write(f"edgetrain: {': '.join(missing_compiler(target.python))}\n")
-    return LayerArchives(
-        dependencies=_wheel_layer(lock_file(application, "dependencies"), target, cache, keep=("*",)),
-        runtime=_wheel_layer(lock_file(application, "runtime"), target, cache, keep=RUNTIME_PARTS),
-        pictures=_wheel_layer(lock_file(application, "pictures"), target, cache, keep=("*",)),
-        signatures=_wheel_layer(lock_file(application, "signatures"), target, cache, keep=("*",)),
-        accounting=_wheel_layer(lock_file(application, "accounting"), target, cache, keep=ACCOUNTING_PARTS),
-        site=_wheel_layer(lock_file(application, "site"), target, cache, keep=("*",), spared=PICTURE_FORMATS),
-        code=_code_layer(application, target, cache),
-    )
+    wheels = {layer: _wheel_layer(layer, application, target, cache) for layer in WHEEL_LAYERS}
+    return LayerArchives(**wheels, code=_code_layer(application, target, cache))
 
 
 def lock_file(application: Path, layer: str) -> Path:
@@ -136,9 +133,22 @@ def slim(names: Iterable[str], keep: tuple[str, ...]) -> Iterator[str]:
             yield name
 
 
-def _wheel_layer(lock: Path, target: Target, cache: Path, keep: tuple[str, ...], spared: tuple[str, ...] = ()) -> Path:
-    """Return the layer with the files that match `keep`. Those that match `spared` are kept, too, if the target's wheels have them."""
-    layer = lock.stem.removeprefix("layer-")
+def kept_files(layer: str, names: Iterable[str]) -> set[str]:
+    """Return those files of a layer's wheels that belong in it.
+
+    Raises:
+        LayerBuildFailed: the wheels lack one of its parts.
+    """
+    parts = PARTS.get(layer, ("*",))
+    kept = set(slim(names, parts + SPARED.get(layer, ())))
+    if absent := [part for part in parts if not any(fnmatchcase(name, part) for name in kept)]:
+        raise LayerBuildFailed(f"layer-{layer}.lock: its wheels lack {', '.join(absent)}: see PARTS in {__file__}")
+    return kept
+
+
+def _wheel_layer(layer: str, application: Path, target: Target, cache: Path) -> Path:
+    """Return a layer of wheels, from the cache if possible."""
+    lock = lock_file(application, layer)
     archive = (
         cache / f"{layer}-{target.name}-{target.architecture}-py{target.python}-{_key(lock.read_bytes(), target)}.zip"
     )
@@ -149,10 +159,7 @@ def _wheel_layer(lock: Path, target: Target, cache: Path, keep: tuple[str, ...],
         folder = Path(scratch)
         install(lock, target, folder)
         files = _files(folder)
-        kept = set(slim(files, keep + spared))
-        absent = [part for part in keep if not any(fnmatchcase(name, part) for name in kept)]
-        if absent:
-            raise LayerBuildFailed(f"{lock.name}: its wheels lack {', '.join(absent)}: see RUNTIME_PARTS in {__file__}")
+        kept = kept_files(layer, files)
         entries = {SITE + name: path.read_bytes() for name, path in files.items() if name in kept}
     write_zip(with_bytecode(entries, find_compiler(target.python)), archive)
     return archive
