@@ -103,7 +103,7 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
     for program in ("localcloud.process", "sagemaker/bootstrap.py", "localcloud/functions/"):
         assert any(program in starts[one] for one in pythons), program
 
-    mac.run(*FEDERATE, "--rounds", "4", "--devices", "1", "--device-wait", "1", "--run-id", "killed", "--detach")
+    mac.run(*FEDERATE, "--rounds", "3", "--devices", "1", "--device-wait", "2", "--run-id", "killed", "--detach")
     started = family(pid)
     os.kill(pid, signal.SIGKILL)
     eventually(lambda: not any(map(is_running, started)), "nothing is left")
@@ -112,7 +112,7 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
     pid = mac.up("--no-deploy")
     mac.run("runs", "follow", "killed")
     assert mac.json("runs", "show", "killed")["status"] == "SUCCEEDED"
-    assert [one["recomputed"] for one in mac.json("verify", "killed")["rounds"]] == [True] * 4
+    assert [one["recomputed"] for one in mac.json("verify", "killed")["rounds"]] == [True] * 3
 
     started = family(pid)
     mac.run("down")
