@@ -4,8 +4,9 @@
 
 Programs run alternately, each pass in a new process, with the same work file (`benchmarks.reference_work`). Other projects run in separate
 environments (`benchmarks.peers`), which the first use installs. For each program it prints the seconds of a round (by the program's own
-clock, without evaluation), the total run time, CPU seconds and peak memory (the sum of the proportional set sizes) of all its processes,
-sampled four times a second. `bare` is two TensorFlow processes without a framework: the practical lower bound, and the 1.00 of the ratios.
+clock, without evaluation), the total run time, and the CPU seconds of all its processes. Peak memory is the sum of their proportional set
+sizes, sampled four times a second in one further pass, because sampling slows programs with many processes. `bare` is two TensorFlow
+processes without a framework: the practical lower bound, and the 1.00 of the ratios.
 Edgetrain's permanent preparations (deployment, program, data) are done before the first pass. Linux only.
 """
 
@@ -40,7 +41,7 @@ AIMS: Final = {CNN: {"ratio": 0.9, "simulated_ratio": 0.45, "peak_mb": 600.0}, R
 TABLES: Final = {CNN: "round_beside", RESNET8: "round_resnet8"}
 
 
-def run(program: str, file: Path, rounds: int) -> dict[str, Any]:
+def run(program: str, file: Path, rounds: int, *, memory: bool = False) -> dict[str, Any]:
     """Run the work once.
 
     Raises:
@@ -50,14 +51,15 @@ def run(program: str, file: Path, rounds: int) -> dict[str, Any]:
     python = Path(sys.executable) if environment is None else python_of(environment)
     count = [f"--rounds={rounds}"] if environment is None else [str(rounds)]
     command = [str(python), "-m", module, *words, str(file), *count]
-    return run_watched(command)
+    return run_watched(command, memory=memory)
 
 
-def summary(passes: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return the medians of a program's passes."""
-    names = ("seconds_per_round", "wall_seconds", "cpu_seconds", "peak_mb")
+def summary(passes: list[dict[str, Any]], peak_mb: float) -> dict[str, Any]:
+    """Return the medians of a program's passes, with its peak memory."""
+    names = ("seconds_per_round", "wall_seconds", "cpu_seconds")
     first = passes[0]
     return {name: round(statistics.median(run[name] for run in passes), 3) for name in names} | {
+        "peak_mb": round(peak_mb, 3),
         "accuracy": first["accuracy"],
         "loss_round_1": first["loss_round_1"],
         "versions": first["versions"],
@@ -102,7 +104,10 @@ def main() -> None:
     for _ in range(arguments.passes):
         for program, passes in results_of.items():
             passes.append(run(program, arguments.data, arguments.rounds))
-    results = {program: summary(passes) for program, passes in results_of.items()}
+    results = {
+        program: summary(passes, run(program, arguments.data, arguments.rounds, memory=True)["peak_mb"])
+        for program, passes in results_of.items()
+    }
     network = network_of(arguments.data)
     if arguments.json:
         sys.stdout.write(json.dumps({"machine": platform.machine(), "aims": AIMS[network], "results": results}) + "\n")

@@ -22,17 +22,17 @@ VARIABLES: Final = {"TF_ENABLE_ONEDNN_OPTS": "1"}
 class Tree:
     """Measures a process and all its descendants. A process that starts and ends between two samples is missed."""
 
-    def __init__(self, pid: int) -> None:
-        self._root = psutil.Process(pid)
+    def __init__(self, pid: int, *, memory: bool) -> None:
+        self._memory = memory
         self._cpu: dict[tuple[int, float], float] = {}
-        self._known: dict[int, psutil.Process] = {pid: self._root}
+        self._known: dict[int, psutil.Process] = {pid: psutil.Process(pid)}
         self.peak_mb = 0.0
 
     def look(self) -> bool:
         """Take a sample; return whether any process still runs. Processes that left the tree (daemons) are included until they end."""
-        for process in list(self._known.values()):
-            with suppress(psutil.NoSuchProcess):
-                self._known.update({child.pid: child for child in process.children(recursive=True)})
+        for process in psutil.process_iter(["ppid"]):  # by id, so parents usually come first
+            if process.info["ppid"] in self._known:
+                self._known[process.pid] = process
         memory, alive = 0, False
         for process in self._known.values():
             with suppress(psutil.NoSuchProcess, psutil.AccessDenied):
@@ -40,7 +40,7 @@ class Tree:
                     continue
                 used = process.cpu_times()
                 self._cpu[process.pid, process.create_time()] = used.user + used.system
-                memory += process.memory_full_info().pss
+                memory += process.memory_full_info().pss if self._memory else 0
                 alive = True
         self.peak_mb = max(self.peak_mb, memory / MIB)
         return alive
@@ -51,8 +51,10 @@ class Tree:
         return sum(self._cpu.values())
 
 
-def run_watched(command: Sequence[str | Path]) -> dict[str, Any]:
+def run_watched(command: Sequence[str | Path], *, memory: bool = True) -> dict[str, Any]:
     """Run a program whose last line is a JSON document. Return it with the run time, CPU time and peak memory of all its processes.
+
+    Sampling memory takes processor time from the program, and stops each of its processes meanwhile. Without `memory`, the peak is 0.
 
     Raises:
         SystemExit: the program failed.
@@ -61,7 +63,7 @@ def run_watched(command: Sequence[str | Path]) -> dict[str, Any]:
     with subprocess.Popen(
         command, cwd=ROOT, env={**os.environ, **VARIABLES}, stdout=subprocess.PIPE, text=True
     ) as process:
-        tree = Tree(process.pid)
+        tree = Tree(process.pid, memory=memory)
         while process.poll() is None:
             tree.look()
             time.sleep(LOOK_SECONDS)

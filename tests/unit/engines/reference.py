@@ -86,7 +86,7 @@ def case(name: str) -> Case:
 
 
 def _in_float64(x, kernel, *args, convolution=tf.nn.convolution, **settings):
-    """Convolve without oneDNN, which has only float32. Its gradient of a 1 x 1 kernel with strides corrupts the heap."""
+    """Convolve in float64: the reference is then more exact than the engines, and does not depend on oneDNN's choice of method."""
     return tf.cast(convolution(tf.cast(x, tf.float64), tf.cast(kernel, tf.float64), *args, **settings), tf.float32)
 
 

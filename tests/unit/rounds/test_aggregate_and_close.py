@@ -6,12 +6,13 @@ import json
 import numpy as np
 import pytest
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.errors import DataInvalid, ObjectNotFound, UpdateLate
 from edgetrain.federated import weights
 from edgetrain.rounds.close_round import mean_loss
 from tests.unit.fakes.programs import SPEC
 from tests.unit.fakes.stores import MemoryStore, MemoryWriter
+from tests.unit.fakes.updates import RecordingSource
 from tests.unit.rounds.conftest import RUN, Federation
 
 
@@ -40,6 +41,22 @@ def expected(sealed: Federation) -> bytes:
 def close(world: Federation) -> bytes:
     world.close()
     return world.model()
+
+
+@pytest.mark.parametrize(("limit", "requests"), [(limits.CACHED_UPDATES_BYTES, 1), (0, 2)])
+def test_small_updates_need_one_request_each(sealed, expected, monkeypatch, limit, requests) -> None:
+    opened = []
+
+    def recorded(store, key, *, version_id, size):
+        opened.append(RecordingSource(store.get(key, version_id=version_id)))
+        return opened[-1]
+
+    monkeypatch.setattr(limits, "CACHED_UPDATES_BYTES", limit)
+    monkeypatch.setattr(MemoryStore, "open", recorded)
+    sealed.aggregate(0)
+    sealed.aggregate(1)
+    assert [len(source.reads) for source in opened] == [requests] * 6
+    assert close(sealed) == expected
 
 
 def test_a_round_is_closed(sealed: Federation) -> None:
