@@ -42,11 +42,18 @@ DEVICE = {
     "device": NAME,
     "name": NAME,
     "state": "enrolled",
+    "enrolled_at": TIME,
     "software": NAME,
     "models": [{"task": NAME, "failure": {"version": 1, "reason": NAME}}],
     "training": [{"task": NAME, "counted": 1, "refused": 1, "reason": NAME}],
 }
-SITE = {"name": NAME, "state": "joined", "tasks": [NAME], "refusals": [{"run_id": NAME, "round": 1, "reason": NAME}]}
+SITE = {
+    "name": NAME,
+    "state": "joined",
+    "joined_at": TIME,
+    "tasks": [NAME],
+    "refusals": [{"run_id": NAME, "round": 1, "reason": NAME}],
+}
 PART = quote(NAME, safe="'()")
 ANSWERS: dict[str, Any] = {
     "/runs": {"runs": [RUN]},

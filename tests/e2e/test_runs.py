@@ -114,7 +114,7 @@ def test_a_round_that_waits_says_for_whom(see: Open, player: Player) -> None:
     try:
         page = RunsPage(see().page)
         page.run("waiting").click()
-        page.says(re.compile(r"Round 1 of 1 waits for 3 devices or browsers until .*\d\d:\d\d"))
+        page.says(re.compile(r"Round 1 of 1 waits for 3 devices or browsers, at most until .*\d\d:\d\d"))
         expect(page.page.locator("#live")).to_contain_text("Devices and browsers 0 of 3")
         bar = page.page.get_by_role("progressbar", name="Devices and browsers")
         expect(bar).to_have_attribute("max", "3")

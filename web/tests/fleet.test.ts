@@ -11,6 +11,7 @@ const DEVICE: Device = {
   device: "d/1",
   name: "porch",
   state: "enrolled",
+  enrolled_at: "2026-01-02T03:04:05Z",
   seen_at: null,
   software: "",
   models: [],

@@ -205,7 +205,7 @@ test.each([
   [{ kind: "site", sites: [..."abcdefg"] }, "the sites a, b, c, d, e and 2 more"],
 ])("a round that waits says for whom, and until when (%#)", async (waiting, whom) => {
   const { run, live } = await progressWith({}, { ...LIVE, waiting: { ...WAITING, ...waiting } });
-  expect(statusWords(run, live, UNTIL)).toBe(`Round 2 of 3 waits for ${whom} until 05:52:10.`);
+  expect(statusWords(run, live, UNTIL)).toBe(`Round 2 of 3 waits for ${whom}, at most until 05:52:10.`);
   expect(statusWords(run, live, new Date(2026, 0, 1))).toContain("until 2 Jan, 05:52.");
 });
 

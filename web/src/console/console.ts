@@ -28,5 +28,10 @@ const VIEWS: Partial<Record<PageName, View>> = {
 /** Show the view that a link names, until `signal` is aborted. */
 export async function open({ place, page, names }: Link, context: Context, signal: AbortSignal): Promise<void> {
   const screen = new Screen(block(`at-${place}`), context, signal);
-  await screen.load(async () => VIEWS[page]?.(screen, names));
+  await screen.load(async () =>
+    VIEWS[page]?.(screen, names).catch((error: unknown) => {
+      screen.show(); // it is no longer loading
+      throw error;
+    }),
+  );
 }

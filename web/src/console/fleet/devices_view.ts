@@ -25,10 +25,11 @@ export function showDevices(screen: Screen): Promise<void> {
       {
         title: "Training",
         cell: ({ training }) =>
-          lines(training.map(({ task, counted: count }) => `${task}: ${counted(count, "update")}`)),
+          lines(training.map(({ task, counted: count }) => `${task}: ${counted(count, "update")} counted`)),
       },
-      { title: "Refusals", look: "text", cell: (device) => lines(refusalsOf(device)) },
+      { title: "Refusals", look: "text", cell: (device) => lines(refusalsOf(device)) || "none" },
     ],
+    seenAt: (device) => device.seen_at ?? device.enrolled_at,
     stateOf: deviceState,
     changesOf: (device) => changesIn(deviceState(device)),
     suspension: "It gets no training work and cannot send pictures, but still gets models.",

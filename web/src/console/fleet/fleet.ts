@@ -11,6 +11,7 @@ const DEVICE = record({
   device: text,
   name: anyText,
   state: oneOf("enrolled", "suspended", "revoked"),
+  enrolled_at: text,
   seen_at: optional(text),
   software: optional(anyText),
   models: listOf(
@@ -24,6 +25,7 @@ const DEVICE = record({
 const SITE = record({
   name: text,
   state: oneOf("joined", "suspended", "left"),
+  joined_at: text,
   account: optional(text),
   region: optional(anyText),
   tasks: listOf(text),

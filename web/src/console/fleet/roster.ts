@@ -12,7 +12,6 @@ import { Pager } from "./pager";
 
 interface Member {
   readonly name: string;
-  readonly seen_at: string | null;
 }
 
 /** What differs between devices and sites. */
@@ -20,6 +19,8 @@ export interface Kind<M extends Member> {
   readonly noun: "device" | "site";
   readonly about: string;
   readonly columns: readonly Column<M>[];
+  /** Returns the time of the member's last request. */
+  readonly seenAt: (member: M) => string;
   readonly stateOf: (member: M) => readonly [string, Tone];
   readonly changesOf: (member: M) => readonly Change[];
   /** What a suspension does, and a revocation. */
@@ -48,11 +49,7 @@ export class Roster<M extends Member> {
     const columns: readonly Column<M>[] = [
       { title: "Name", cell: ({ name }) => make("strong", {}, name) },
       { title: "State", cell: (member) => badge(...kind.stateOf(member)) },
-      {
-        title: "Last seen",
-        cell: ({ seen_at: seen }) =>
-          seen === null ? "never" : make("time", { dateTime: seen, title: moment(seen) }, ago(seen)),
-      },
+      { title: "Last seen", cell: (member) => timeAgo(kind.seenAt(member)) },
       ...kind.columns,
       { title: "Actions", look: "tools", cell: (member) => this.#tools(member) },
     ];
@@ -66,11 +63,9 @@ export class Roster<M extends Member> {
     const { screen, kind } = this;
     await this.#turn(this.#pager.search(""));
     const prefix = Object.assign(nameField(false), { type: "search" });
-    const tools = [
-      make("button", { type: "submit" }, "Search"),
-      screen.button("Refresh", () => this.#turn(this.#pager.reload())),
-    ];
-    const search = make("form", { className: "search", role: "search" }, field("Name begins with", prefix), ...tools);
+    const refresh = screen.button("Refresh", () => this.#turn(this.#pager.reload()));
+    const submit = make("button", { type: "submit" }, "Search");
+    const search = make("form", { className: "search", role: "search" }, field("Name begins with", prefix), submit);
     search.addEventListener("submit", (event) => {
       event.preventDefault();
       void screen.change(() => this.#turn(this.#pager.search(prefix.value)));
@@ -83,7 +78,7 @@ export class Roster<M extends Member> {
         search,
         this.#status,
         this.#table.element,
-        toolbar(this.#place, this.#back, this.#forward),
+        toolbar(this.#place, refresh, this.#back, this.#forward),
       ),
     );
   }
@@ -155,6 +150,10 @@ export class Roster<M extends Member> {
     const work = () => this.members.change(member, "revoke", typed.value);
     return ask({ title: `Revoke ${member.name}?`, content, action: "Revoke", final: true, work }, this.screen.signal);
   }
+}
+
+function timeAgo(time: string): HTMLElement {
+  return make("time", { dateTime: time, title: moment(time) }, ago(time));
 }
 
 /** Show several texts in one cell; null if there are none. */

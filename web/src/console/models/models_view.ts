@@ -89,6 +89,7 @@ class ModelView {
   #show(): void {
     const { rollout } = this.model;
     fill(this.#figures, figures(modelFigures(this.model)));
+    this.#figures.hidden = !this.model.is_detector && this.model.endpoint === null; // nothing is in use
     this.#table.show(this.#versions.map((version) => ({ ...version, uses: usesOf(this.model, version.version) })));
     this.#older.hidden = this.#next === null;
     this.#rollBack.hidden = !this.#mayRollOut || rollout === null || rollout.previous_version === null;

@@ -128,10 +128,10 @@ class RunView {
   }
 
   #showHead({ run, rounds }: WatchedRun): void {
-    const task = this.#details === null ? run.task : `${this.#details.title} (task ${run.task})`;
+    const task = `Task ${run.task}${this.#details === null ? "" : `: ${this.#details.title}`}`;
     setText(
       this.#about,
-      `${task}${run.strategy === null ? "" : `, ${run.strategy}`}, started ${moment(run.started_at)}`,
+      `${task}${run.strategy === null ? "" : `. Strategy ${run.strategy}`}. Started ${moment(run.started_at)}.`,
     );
     fill(this.#badges, badge(...STATUSES[run.status]), privacyBadges(run));
     fill(this.#figures, figures(runFigures(run, rounds, this.#details)));

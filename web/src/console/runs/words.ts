@@ -32,7 +32,7 @@ export function statusWords(run: Run, live: Live | null, now = new Date()): stri
       }
       return live.waiting === null
         ? `Round ${live.round} of ${rounds}: ${STATES.get(live.state) ?? "in progress"}.`
-        : `Round ${live.round} of ${rounds} waits for ${awaited(live.waiting)} until ${deadline(live.waiting.until, now)}.`;
+        : `Round ${live.round} of ${rounds} waits for ${awaited(live.waiting)}, at most until ${deadline(live.waiting.until, now)}.`;
     case "SUCCEEDED":
       return `Finished after ${counted(done, "round")}.${published}`;
     case "ABORTED":
