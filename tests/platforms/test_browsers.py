@@ -12,7 +12,7 @@ from edgetrain.cli.commands.up import furnish
 from edgetrain.cli.demos.photographs import photograph
 from edgetrain.sdk.sign_in import connect_sign_in
 from edgetrain.sdk.users import invite
-from localcloud.tests.waiting import LONG_PAUSE, eventually
+from localcloud.tests.waiting import eventually
 from tests.integration.cli.conftest import Shell
 from tests.integration.federation.conftest import TASK, Player
 from tests.platforms.drivers import BROWSERS, PATIENCE_SECONDS, screen
@@ -92,7 +92,7 @@ def test_drawings_train_a_masked_round(tab: Tab, player: Player) -> None:
     tab.wait("#round-ended", "Round 1: your update counts")
     assert tab.text("#sent-masked")
     check_masked_round(player, run, tab.browser, "browser")
-    eventually(lambda: tab.wait("#guess-letter").isdigit(), "the model guesses", PATIENCE_SECONDS, pause=LONG_PAUSE)
+    tab.wait("#guess-letter", "7")  # the last drawing, which the model has just learned
 
 
 def test_the_page_of_a_run(tab: Tab, finished: str) -> None:
@@ -123,3 +123,12 @@ def test_a_device_is_enrolled_and_revoked(tab: Tab, cloud: Cloud, tmp_path: Path
     tab.click(f"button[aria-label='Revoke {name}']")
     tab.answer(name)
     tab.wait("#roster-status", f"{name} is revoked.")
+
+
+def test_the_problems_of_a_page_are_noticed(tab: Tab) -> None:
+    """Otherwise the other tests would pass in spite of them."""
+    tab.script(
+        "reportError(new Error('on purpose')); document.head.append(Object.assign(document.createElement('script'), {text: '1'}))"
+    )
+    eventually(lambda: tab.script("return window.problems.length") == 2, "both are recorded", PATIENCE_SECONDS)
+    assert sorted(problem.partition(":")[0] for problem in tab.problems()) == ["script-src-elem", "uncaught"]

@@ -40,9 +40,9 @@ def test_a_target_selects_by_marks(target, marks):
 
 
 def test_ci_runs_every_test_once(tmp_path):
-    line = Machine(tmp_path).run("run").calls[-1]
+    targets = [word for word in Machine(tmp_path).run("run").calls[-1].split()[1:] if not word.startswith("-")]
     selected = {file: [] for file in files_of(["tests/", "localcloud/tests"])}
-    for marks, files in pytest_calls(*line.split()[1:]):
+    for marks, files in pytest_calls(*targets):
         for file in files:
             selected[file].append(marks)
     assert {file: marks for file, marks in selected.items() if marks not in ([""], ["not slow", "slow"])} == {}
@@ -57,6 +57,15 @@ def test_pytest_collects_the_tests_of_platforms_only_by_name():
 
 def test_apples_make_gets_no_option_that_it_lacks():
     assert "--output-sync" not in dry_run("test", ".FEATURES=target-specific order-only jobserver")
+
+
+def test_the_default_python_is_the_first_of_a_supported_version(tmp_path, monkeypatch):
+    for name, code in (("python3", 1), ("python3.13", 1), ("python3.12", 0), ("python3.11", 0)):
+        (tmp_path / name).write_text(f"#!/bin/sh\nexit {code}\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.delenv("PYTHON", raising=False)
+    assert "python3.12 -m venv .venv" in dry_run("--always-make", ".venv/.locked")
 
 
 @pytest.mark.parametrize("demo", ["demo", "demo-see", "demo-edge", "demo-central"])
