@@ -310,7 +310,8 @@ def serve(
     """
     data_dir = data_dir.absolute()
     data_dir.mkdir(parents=True, exist_ok=True)
-    system.allow_many_files()
+    if system.PORTABLE:  # each function process needs several descriptors
+        system.allow_many_files()
     with _only_one(data_dir), _signals() as signals, suppress(_Interrupted):
         from localcloud.server import CloudServer, stop_servers, web_server
 

@@ -11,7 +11,7 @@ from typing import Final
 VARIABLE: Final = "LOCALCLOUD_PORTABLE"
 PORTABLE: Final = sys.platform != "linux" or os.environ.get(VARIABLE, "") not in {"", "0"}
 PROCESSES: Final = Path("/proc")
-#: The number of files that a process may open on macOS at most. Its default of 256 is enough for about 30 function processes.
+#: The number of files that a process may open on macOS at most. The default there is 256.
 OPEN_FILES: Final = 10_240
 
 
@@ -81,5 +81,5 @@ def allow_many_files() -> None:
 
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
-    if PORTABLE and soft != resource.RLIM_INFINITY and soft < wanted:
+    if soft != resource.RLIM_INFINITY and soft < wanted:
         resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))

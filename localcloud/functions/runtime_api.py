@@ -167,7 +167,8 @@ class RuntimeApi:
         except OSError:
             return None
         connected.setblocking(False)
-        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with contextlib.suppress(OSError):  # macOS refuses it for a connection that was reset, which `receive` notices
+            connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         connection = Connection(connected, self._limit)
         self.connections[connection.fileno()] = connection
         return connection

@@ -10,6 +10,7 @@ import pytest
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from stacks.packaging.notebooks import notebook_project
+from stacks.project import PROJECT
 from tests.infrastructure.conftest import synthesise
 from tests.infrastructure.reading import Assembly, grants, text
 
@@ -68,6 +69,8 @@ def test_it_installs_everything_that_make_needs(tmp_path: Path) -> None:
     names = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
     assert {"notebooks/centralised.ipynb", "notebooks/federated.ipynb", "notebooks/stop_when_idle.py"} <= names
     assert not [name for name in names if name.startswith(("tests/", "web/", "build/"))]
+    cloud = {path.relative_to(PROJECT).as_posix() for path in (PROJECT / "localcloud").rglob("*.py")}
+    assert {name for name in cloud if "/tests/" not in name and "/examples/" not in name} <= names, "the SDK imports it"
     planned = subprocess.run(
         ["make", "--dry-run", ".venv/.installed", "node_modules/.installed"],
         cwd=folder,

@@ -120,6 +120,13 @@ def test_a_cloud_trains_detects_is_killed_recovers_and_stops(mac: Mac, tmp_path:
     assert left_over(started) == []
 
 
+def test_a_simulation_reads_more_updates_at_once_than_a_process_may_open_files_by_default(mac: Mac) -> None:
+    clients = str(without_linux.OPEN_FILES + 4)
+    many = ("--clients", clients, "--clients-per-round", clients, "--strategy", "median")
+    done = mac.run("simulate", "--task", "digits", "--model", "mlp", "--rounds", "1", *many)
+    assert f"{clients} trained, 0 refused" in done.stdout + done.stderr
+
+
 def is_running(one: psutil.Process) -> bool:
     try:
         return one.is_running() and one.status() != psutil.STATUS_ZOMBIE

@@ -41,6 +41,7 @@ from edgetrain.support.random_state import random_state_kept
 from edgetrain.tasks.silence import quiet
 from edgetrain.text.paths import from_home
 from edgetrain.text.printable import shortened
+from localcloud.system import allow_many_files
 
 #: Placeholders for the names that a deployment has.
 OUTPUTS = Outputs("data", "runs", "models", "ledger", "simulation")
@@ -115,6 +116,7 @@ def simulate(
     tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
     tables |= {"kind": kind, "class_weight": class_weight}
     given = Given(task=task, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
+    allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())

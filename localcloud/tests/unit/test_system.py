@@ -67,7 +67,6 @@ def test_command_lines_are_found():
 @pytest.mark.parametrize(("before", "after"), [((256, resource.RLIM_INFINITY), 10_240), ((256, 4096), 4096)])
 def test_the_limit_of_open_files_is_raised_as_far_as_allowed(monkeypatch, before, after):
     limits = []
-    monkeypatch.setattr(system, "PORTABLE", True)
     monkeypatch.setattr(resource, "getrlimit", lambda _: before)
     monkeypatch.setattr(resource, "setrlimit", lambda _, limit: limits.append(limit))
     system.allow_many_files()
