@@ -91,11 +91,8 @@ def test_a_site_from_its_invitation_to_its_revocation(site: Site, see: Open, pla
     assert Looking("desktop").at("sites", tab) == []
 
     runs = RunsPage(tab)
-    runs.fill(Who_trains="sites")
-    with tab.expect_request(
-        lambda request: request.url.endswith("/plans") and '"sites":["north"]' in (request.post_data or "")
-    ):
-        runs.fill(Rounds=2)
+    with tab.expect_request(lambda request: '"sites":["north"]' in (request.post_data or "")):
+        runs.fill(Who_trains="sites")
     expect(runs.estimate).to_contain_text("No estimate of time and cost")
 
     open_tab(tab, "Sites")

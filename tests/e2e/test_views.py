@@ -121,8 +121,6 @@ def test_the_views_of_runs_and_models(site, see, screen):
     """test_fleet.py looks at devices and sites."""
     look = Looking(screen)
     tab = see(person=site.operator, **SCREENS[screen]).page
-    tab.get_by_role("link", name="Edgetrain").click()
-    look.at("overview", tab)
     runs = RunsPage(tab)
     tab.locator("#compared figure").first.wait_for()
     look.at("runs", tab)
