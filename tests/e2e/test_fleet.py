@@ -93,7 +93,7 @@ def test_a_site_from_its_invitation_to_its_revocation(site: Site, see: Open, pla
     runs = RunsPage(tab)
     with tab.expect_request(lambda request: '"sites":["north"]' in (request.post_data or "")):
         runs.fill(Who_trains="sites")
-    expect(runs.estimate).to_contain_text("No estimate of time and cost")
+    expect(runs.estimate).to_contain_text("No estimate:")
 
     open_tab(tab, "Sites")
     tab.get_by_role("button", name="Suspend north").click()

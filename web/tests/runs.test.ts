@@ -290,7 +290,7 @@ test("a private run shows its epsilon, and no figure that its privacy hides", as
   const rounds = await roundsOf({ ...round(1, 0.2), metrics: {}, epsilon: 7.961, is_private: true });
   expect(epsilonWords(run)).toBe("ε\u00a07.96");
   expect(runFigures(run, rounds, { ...DETAILS, cost: null }).slice(1)).toEqual([
-    ["epsilon", "7.96 of 8", "per client, delta\u00a01e-5"],
+    ["epsilon", "7.96 of 8", "per client, delta\u00a01e\u20115"],
     ["cost", "private", "it would reveal counts"],
   ]);
   expect(curvesOf([rounds]).map(({ metric }) => metric.title)).toEqual(["Epsilon"]);
@@ -328,12 +328,14 @@ test("lists settings by their names in the input", () => {
     strategy: { name: "fedavg", tau: null },
     sites: ["a", "b"],
     local_layers: [],
+    shares: [{ rounds: 2 }],
     shuffle: false,
   };
   expect(settingsOf(input).map((setting) => setting.join("="))).toEqual([
     "rounds=3",
     "strategy.name=fedavg",
     "sites=a, b",
+    "shares.0.rounds=2",
     "shuffle=false",
   ]);
 });

@@ -1,6 +1,6 @@
 /** The building blocks of the console's views. They have the look of the HTML report (`edgetrain/reporting/style.py`). */
 
-import { type Child, fill, make } from "../page/elements";
+import { breakable, type Child, fill, make } from "../page/elements";
 
 let ids = 0;
 
@@ -61,7 +61,7 @@ export type Fact = readonly [name: string, value: Child];
 /** Create a list of names and values. Those without a value are left out. */
 export function facts(all: readonly Fact[]): HTMLElement {
   const given = all.filter(([, value]) => value !== null && value !== false);
-  const one = ([name, value]: Fact) => make("div", {}, make("dt", {}, name), make("dd", {}, value));
+  const one = ([name, value]: Fact) => make("div", {}, make("dt", {}, ...breakable(name)), make("dd", {}, value));
   return make("dl", { className: "facts" }, ...given.map(one));
 }
 

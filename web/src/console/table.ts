@@ -37,13 +37,14 @@ export class Table<Row> {
     );
   }
 
-  show(rows: readonly Row[]): void {
+  /** Show rows. `anew` also rebuilds those that have not changed, for cells that depend on the time. */
+  show(rows: readonly Row[], { anew = false } = {}): void {
     const focused = this.#focused();
     this.#shown = new Map(
       rows.map((row) => {
         const [key, json] = [this.keyOf(row), JSON.stringify(row)];
         const last = this.#shown.get(key);
-        return [key, last?.json === json ? last : { json, element: this.#row(row) }];
+        return [key, last?.json === json && !anew ? last : { json, element: this.#row(row) }];
       }),
     );
     const elements = [...this.#shown.values()].map(({ element }) => element);

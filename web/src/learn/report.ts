@@ -1,7 +1,7 @@
 /** Reports the results of rounds: how well the model recognises the user's drawings, and the data that were sent. */
 
 import { bars, curve } from "../page/charts";
-import { block, button, newElement, rowHead } from "../page/elements";
+import { block, breakable, button, make, newElement, rowHead } from "../page/elements";
 import { saveFile } from "../page/saving";
 import { percent } from "../page/words";
 import type { RoundResult } from "./learner";
@@ -72,9 +72,7 @@ function row({ name, shape, most, counts }: SentTensor): HTMLElement {
   const chart = document.createElement("td");
   chart.append(bars(counts));
   const size = shape.length === 0 ? "1" : shape.join(" x ");
-  // On a phone, a name may continue on a new line after each slash.
-  const part = rowHead("");
-  part.append(...name.split(/(?<=\/)/).flatMap((word) => [word, document.createElement("wbr")]));
+  const part = make("th", { scope: "row" }, ...breakable(name));
   line.append(part, newElement("td", size), newElement("td", `±${most.toPrecision(2)}`), chart);
   return line;
 }

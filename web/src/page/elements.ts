@@ -55,3 +55,8 @@ export function make<Tag extends keyof HTMLElementTagNameMap>(
 export function fill(parent: Element, ...children: readonly Child[]): void {
   parent.replaceChildren(...children.filter((child) => child !== null && child !== false));
 }
+
+/** Let a name continue on a new line after each `/`, `.` and `_`. */
+export function breakable(name: string): readonly Child[] {
+  return name.split(/(?<=[/._])/).flatMap((word) => [word, document.createElement("wbr")]);
+}

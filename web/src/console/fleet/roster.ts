@@ -93,7 +93,7 @@ export class Roster<M extends Member> {
       ? `Page ${number}: ${counted(page.members.length, noun)}.`
       : `${counted(page.members.length, noun)}.`;
     const indexing = page.isComplete ? "" : ` Older ${noun}s are still being indexed: refresh in a moment.`;
-    this.#table.show(page.members);
+    this.#table.show(page.members, { anew: true });
     setText(this.#status, "");
     setText(this.#place, `${page.members.length === 0 && !hasPages ? none : count}${indexing}`);
     const hadFocus = document.activeElement;

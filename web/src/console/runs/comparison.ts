@@ -1,5 +1,6 @@
 /** Shows several runs in one chart, and follows those that are running. */
 
+import { failureOf } from "../../failures";
 import { linkTo } from "../../links";
 import { fill, make } from "../../page/elements";
 import { chart, sample } from "../chart";
@@ -51,8 +52,14 @@ export class Comparison {
         }
       };
       // A service that does not respond is reported by the list of runs.
+      const observer = { updated, disconnected: () => undefined };
       void this.screen.load(() =>
-        watchRun(this.runs, id, false, { updated, disconnected: () => undefined }, compared.polling.signal),
+        watchRun(this.runs, id, false, observer, compared.polling.signal).catch((error: unknown) => {
+          if (failureOf(error).kind === "run-gone") {
+            this.choose(this.ids.filter((one) => one !== id)); // it has no box that could be unticked
+          }
+          throw error;
+        }),
       );
     }
     this.#draw();
@@ -61,7 +68,10 @@ export class Comparison {
   #draw(): void {
     const all = [...this.#compared];
     const curves = curvesOf(all.map(([, { watched }]) => watched?.rounds ?? []));
-    const empty = all.length === 0 ? "Tick runs in the table to compare them." : "No measured rounds to show yet.";
+    const waiting = all.some(([, { watched }]) => watched === null)
+      ? "Loading..."
+      : "These runs have no measured rounds yet.";
+    const empty = all.length === 0 ? "Tick runs in the table to compare them." : waiting;
     fill(
       this.#charts,
       ...curves.map(({ metric, lines }) => chart(metric.title, metric.is_share, lines)),

@@ -109,7 +109,7 @@ function described(plan: Plan): readonly Child[] {
   const [shown, { estimate, no_estimate: why }] = [planFigures(plan), plan];
   return [
     shown.length > 0 && figures(shown),
-    why !== null && hint(`No estimate of time and cost: ${why}`),
+    why !== null && hint(`No estimate: ${why}.`),
     estimate?.is_rough === true && hint("This is rough, because the task has no finished rounds to go by."),
     ...(estimate?.warnings ?? []).map((warning) => make("p", { className: "warning" }, warning)),
   ];

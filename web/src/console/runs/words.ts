@@ -108,7 +108,7 @@ export function epsilonWords({ privacy }: Run): string | null {
 
 /** "per client, delta 1e-5" */
 export function unitWords(unit: string, delta: number): string {
-  return `per ${unit}, delta\u00a0${delta.toExponential()}`;
+  return `per ${unit}, delta\u00a0${delta.toExponential().replace("-", "\u2011")}`;
 }
 
 function epsilonFigure({ privacy }: Run): Figure {
@@ -181,7 +181,7 @@ export function settingsOf(value: unknown, name = ""): readonly (readonly [strin
   if (value === null || value === undefined || (Array.isArray(value) && value.length === 0)) {
     return [];
   }
-  if (typeof value === "object" && !Array.isArray(value)) {
+  if (typeof value === "object" && !(Array.isArray(value) && value.every((item) => typeof item !== "object"))) {
     return Object.entries(value).flatMap(([key, inner]) => settingsOf(inner, name === "" ? key : `${name}.${key}`));
   }
   return [[name, Array.isArray(value) ? value.join(", ") : String(value)]];
