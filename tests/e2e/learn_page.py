@@ -10,10 +10,15 @@ from tests.integration.federation.conftest import TASK, Player
 
 
 def start_open(player: Player, run_id: str, *, task: str = TASK, **run_input: Any) -> str:
-    """Start a run, and wait until its first round accepts browsers. A browser that asks earlier only retries after half a minute."""
+    """Start a run, and wait until its first round accepts browsers."""
     run = player.start(run_id, task=task, rounds=1, device_wait_seconds=120, **run_input)
-    eventually(lambda: player.federation.tickets.opened(task, run_id), f"{run_id} has an open round", pause=LONG_PAUSE)
+    wait_until_open(player, run_id, task)
     return run
+
+
+def wait_until_open(player: Player, run_id: str, task: str = TASK) -> None:
+    """Wait until a round accepts browsers. A browser that asks earlier only retries after half a minute."""
+    eventually(lambda: player.federation.tickets.opened(task, run_id), f"{run_id} has an open round", pause=LONG_PAUSE)
 
 
 def requests_of(page: LearnPage, *methods: str) -> list[Request]:

@@ -17,7 +17,7 @@ from edgetrain.federated import weights
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.base import read_record
 from tests.e2e.conftest import SCREENS, Open, Site
-from tests.e2e.learn_page import requests_of, start_open
+from tests.e2e.learn_page import requests_of, start_open, wait_until_open
 from tests.e2e.test_views import Looking
 from tests.integration.cli.conftest import Shell
 from tests.integration.federation.conftest import TASK, Player
@@ -68,6 +68,7 @@ def test_two_browsers_a_device_and_six_functions(
         device_wait_seconds=240,
         client={"learning_rate": 0.1},
     )
+    wait_until_open(player, "together")
     device = attic.start("device", "train", "--task", TASK, "--data", str(examples), "--rounds", str(ROUNDS))
     for page in pages:
         page.join.click()
@@ -86,7 +87,7 @@ def test_two_browsers_a_device_and_six_functions(
             f"After your training in round {ROUNDS}, the model reads your last drawing as"
         )
         expect(page.page.get_by_text(f"Your training in round {ROUNDS} changed")).to_be_visible()
-        expect(page.drawings.filter(has_text=re.compile(r"\d [✓✗]"))).to_have_count(8)
+        expect(page.drawings.filter(has_text=re.compile(r"\d"))).to_have_count(8)
     first, last = (sum(page.known(number) for page in pages) for number in (1, ROUNDS))
     assert last > first, "the model reads more of their drawings"
     for page, kind in zip(pages, SCREENS, strict=True):

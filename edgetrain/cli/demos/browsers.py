@@ -3,9 +3,10 @@
 import secrets
 import shutil
 import sys
+import time
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Annotated, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
@@ -20,6 +21,9 @@ from edgetrain.cli.interrupts import signals_interrupt
 from edgetrain.cli.sharing import check_own, shared, until_interrupted
 from edgetrain.cli.steps import Say, Steps
 from edgetrain.errors import Interrupted, NetworkMissing
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.federation import Federation
 
 #: The stacks of a federation with browsers; their dependencies are deployed with them.
 STACKS: Final = ("EdgetrainFederated", "EdgetrainEdge")
@@ -120,6 +124,7 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
                 )
                 say(f"{run.run_id}: 5 functions and {DEVICES} browsers in each round")
                 if pages:
+                    _wait_for_round(federation, run.run_id)
                     _learn(pages, out, say)
         if stays:
             _stay(cloud.endpoint, url, password, host)
@@ -138,7 +143,15 @@ def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, sa
     pages = [LearnPage(desktop.page), LearnPage(phone.page, by_finger=True)]
     for page, digits in zip(pages, DRAWN, strict=True):
         page.draw_all(digits)
+        page.sketch(digits[2], slant=-0.1)  # left on the pad, for the model's guess
     return pages
+
+
+def _wait_for_round(federation: "Federation", run_id: str) -> None:
+    """Wait a limited time until the first round accepts browsers. One that asks earlier asks again only after half a minute."""
+    deadline = time.monotonic() + SECONDS
+    while federation.tickets.opened(TASK, run_id) is None and time.monotonic() < deadline:
+        time.sleep(0.2)
 
 
 def _learn(pages: list[LearnPage], out: Path, say: Say) -> None:

@@ -43,7 +43,7 @@ export class Album {
         fill(
           caption,
           before !== null && before !== now && make("s", {}, before),
-          ` ${now} ${now === letter ? "✓" : "✗"}`,
+          ` ${now}${now === letter ? " ✓" : ""}`,
         );
       }
     }
