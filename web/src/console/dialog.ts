@@ -68,12 +68,13 @@ export function tell(
     signal,
   );
   close.addEventListener("click", () => dialog.close());
-  dialog.querySelector("h2")?.focus(); // on the first button, it would scroll a long text to its end
+  // On the first button, the focus would scroll a long text to its end.
+  Object.assign(dialog.firstElementChild as HTMLElement, { tabIndex: -1 }).focus();
   return new Promise((resolve) => dialog.addEventListener("close", () => resolve()));
 }
 
 function open(title: string, content: HTMLElement, signal: AbortSignal): HTMLDialogElement {
-  const heading = make("h2", { id: newId(), tabIndex: -1 }, title);
+  const heading = make("h2", { id: newId() }, title);
   const dialog = make("dialog", {}, heading, content);
   dialog.setAttribute("aria-labelledby", heading.id);
   dialog.addEventListener("close", () => dialog.remove());
