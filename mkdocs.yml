@@ -82,6 +82,7 @@ nav:
       - web/README.md
   - Data and models: [docs/data.md, docs/tables.md, docs/keras.md, docs/model_files.md, docs/shakespeare.md]
   - Operate:
+      - docs/console.md
       - docs/deploying.md
       - docs/construct.md
       - docs/settings.md
