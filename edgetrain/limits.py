@@ -157,6 +157,8 @@ DEVICE_AUTHORISED_SECONDS: Final = (
     60  # how long API Gateway caches the authoriser's answer, and so how long a revoked device may still call
 )
 DEVICE_REASON_CHARACTERS: Final = 500
+#: The version of its program that a device or a site reports.
+SOFTWARE_CHARACTERS: Final = 40
 # A roll-out halts when this fraction of the selected devices failed: at least one device, at most ROLLOUT_FAILED_DEVICES.
 ROLLOUT_FAILED_SHARE: Final = 0.05
 ROLLOUT_FAILED_DEVICES: Final = 20

@@ -50,7 +50,7 @@ def revoke_site(fleet: Fleet, request: Request) -> Response:
     """Refuse a site's key for good. Its name can be invited again."""
     row = _site(fleet, request)
     _check_confirmed(request, row.name)
-    site_work.remove(fleet.sites, fleet.devices, row.name, row.device, _now(fleet))
+    site_work.revoke(fleet.sites, fleet.devices, row, _now(fleet))
     return fresh(*fleet.site_entries([fleet.site(row.name)]))
 
 

@@ -9,6 +9,7 @@ from edgetrain import keys
 from edgetrain.api.fleet_messages import DeviceEntry, DeviceModelEntry, DeviceTraining, SiteEntry, SiteRefusal
 from edgetrain.api.http import shown, utc
 from edgetrain.contracts import CheckIn, DeviceRow, ReportRow, SiteJob, SiteRow
+from edgetrain.contracts.sites import SiteVisit
 from edgetrain.errors import RequestRefused
 from edgetrain.stores.devices import DeviceStore
 from edgetrain.stores.sites import SiteStore
@@ -53,12 +54,12 @@ class Fleet:
     def device_entries(self, rows: Sequence[DeviceRow]) -> tuple[DeviceEntry, ...]:
         """Return these devices with their reports and their part in rounds."""
         ids = [row.device for row in rows]
-        training: dict[str, list[DeviceTraining]] = {device: [] for device in ids}
+        check_ins: dict[str, dict[str, CheckIn]] = {device: {} for device in ids}
         for task in trained_tasks(self.models) if ids else ():
             for check_in in self.devices.check_ins(task, ids):
-                training[check_in.client].append(_training(task, check_in))
+                check_ins[check_in.client][task] = check_in
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            return tuple(map(_device, rows, pool.map(self.devices.reports, ids), training.values()))
+            return tuple(map(_device, rows, pool.map(self.devices.reports, ids), check_ins.values()))
 
     def site_entries(self, rows: Sequence[SiteRow]) -> tuple[SiteEntry, ...]:
         """Return these sites with what has become of their recent work."""
@@ -79,8 +80,10 @@ def _training(task: str, row: CheckIn) -> DeviceTraining:
     )
 
 
-def _device(row: DeviceRow, reports: list[ReportRow], training: list[DeviceTraining]) -> DeviceEntry:
-    latest = max(reports, key=lambda report: report.reported_at, default=None)
+def _device(row: DeviceRow, reports: list[ReportRow], check_ins: dict[str, CheckIn]) -> DeviceEntry:
+    seen = [(utc(one.seen_at, "seconds"), one.software) for one in check_ins.values()]
+    seen += [(one.reported_at, one.report.software) for one in reports]
+    seen.sort(key=lambda one: one[0], reverse=True)
     fields = set(DeviceModelEntry.model_fields)
     return DeviceEntry(
         device=row.device,
@@ -89,13 +92,18 @@ def _device(row: DeviceRow, reports: list[ReportRow], training: list[DeviceTrain
         enrolled_at=row.enrolled_at,
         suspended_at=row.suspended_at,
         revoked_at=row.revoked_at,
-        seen_at=max([*(one.reported_at for one in reports), *(one.seen_at for one in training)], default=None),
-        software=None if latest is None else latest.report.software,
+        seen_at=seen[0][0] if seen else None,
+        software=next((software for _, software in seen if software is not None), None),
         models=tuple(
             DeviceModelEntry(**one.report.model_dump(include=fields), reported_at=one.reported_at) for one in reports
         ),
-        training=tuple(training),
+        training=tuple(_training(task, one) for task, one in check_ins.items()),
     )
+
+
+def _visit(job: SiteJob) -> SiteVisit | None:
+    """Return the site's latest visit in a run. Rows of earlier versions only say whether it has fetched this work."""
+    return job.visit or (SiteVisit(at=job.opened_at, software=None) if job.outcome.has_asked else None)
 
 
 def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
@@ -106,11 +114,14 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
         for job in jobs
         if (failure := job.outcome.failure) is not None and (job.outcome.has_ended or now >= job.deadline)
     ]
+    visits = (visit for visit in map(_visit, jobs) if visit is not None and utc(visit.at) >= row.joined_at)
+    visit = max(visits, key=lambda visit: visit.at, default=None)
     return SiteEntry(
         **row.model_dump(include={"name", "account", "tasks", "joined_at", "left_at"}),
         state="left" if row.left_at else "suspended" if row.suspended_at else "joined",
         region=row.wake and row.wake.split(":")[3],
         suspended_at=row.suspended_at,
-        seen_at=next((utc(job.opened_at, "seconds") for job in jobs if job.outcome.has_asked), None),
+        seen_at=None if visit is None else utc(visit.at, "seconds"),
+        software=None if visit is None else visit.software,
         refusals=tuple(refusals[:SITE_REFUSALS]),
     )

@@ -42,7 +42,7 @@ class DeviceEntry(Contract):
     suspended_at: str | None
     revoked_at: str | None
     seen_at: str | None = Field(description="When it last reported, or asked for work.")
-    software: str | None = Field(description="Version of its program, in its last report.")
+    software: str | None = Field(description="The version of Edgetrain that it has last named, if any.")
     models: tuple[DeviceModelEntry, ...]
     training: tuple[DeviceTraining, ...]
 
@@ -78,8 +78,9 @@ class SiteEntry(Contract):
     suspended_at: str | None
     left_at: str | None
     seen_at: str | None = Field(
-        description=f"When the last work that it has fetched was given; null after {limits.SITE_WORK_DAYS} days without any."
+        description=f"When it last fetched work; null after {limits.SITE_WORK_DAYS} days without any."
     )
+    software: str | None = Field(description="The version of Edgetrain that it named then, if any.")
     refusals: tuple[SiteRefusal, ...] = Field(description="The latest ones of those days, newest first.")
 
 

@@ -18,6 +18,7 @@ from edgetrain.contracts import Availability, CheckIn, CountedUpdate, OpenRound,
 from edgetrain.errors import RequestRefused
 from edgetrain.federated.invitations import is_invited, pause, ticket_id, waits_for
 from edgetrain.federated.protocol.features import CODE, EARLIER_FEATURES, required_features, terms_for
+from edgetrain.fleet.software import software_of
 from edgetrain.stores.tickets import Opened, Openings
 
 #: Length of a browser's id. The browser creates it once and stores it with the drawings.
@@ -39,7 +40,9 @@ def get_next_task(rounds: Rounds, request: Request) -> Response:
     sender, task = sender_of(request), checked_task(query.get("task", ""))
     client, availability = _client(sender, query.get("browser")), _availability(query)
     features, now = _features(request, query), rounds.now()
-    known = _check_in(rounds, task, sender, client, availability, now)
+    software = software_of(request.headers)
+    seen = CheckIn(client=client, kind=sender.kind, availability=availability, seen_at=now, software=software)
+    known = _check_in(rounds, task, sender, seen)
     openings, held, done = rounds.tickets.openings(task), waits_for(availability), False
     able = [opened for opened in openings.rounds if features.issuperset(required_features(opened.round))]
     for opened in sorted(able, key=lambda opened: opened.round.opened_at) if held is None else ():
@@ -106,10 +109,9 @@ def _availability(query: dict[str, str]) -> Availability:
         raise _wrong(f"{first['loc'][0]} is invalid: {first['msg']}") from error
 
 
-def _check_in(
-    rounds: Rounds, task: str, sender: Sender, client: str, availability: Availability, now: float
-) -> CheckIn:
-    """Return the client's row in the registry, and update it if it is out of date; most requests only read it."""
+def _check_in(rounds: Rounds, task: str, sender: Sender, seen: CheckIn) -> CheckIn:
+    """Return the client's row in the registry, and update it with what is `seen` now if it is out of date; most requests only read it."""
+    client, now = seen.client, seen.seen_at
     row = rounds.tickets.checked_in(task, client)
     if row is None and sender.kind == "browser":
         new = rounds.tickets.add_browser(sender.name, client, now, now + NEW_SECONDS)
@@ -127,16 +129,15 @@ def _check_in(
     if (
         row is None
         or row.seen_at < now - limits.CHECK_IN_KEPT_SECONDS
-        or waits_for(row.availability) != waits_for(availability)
+        or waits_for(row.availability) != waits_for(seen.availability)
     ):
-        return rounds.tickets.check_in(task, client, partial(_seen, sender, client, availability, now))
+        return rounds.tickets.check_in(task, client, partial(_updated, seen))
     return row
 
 
-def _seen(sender: Sender, client: str, availability: Availability, now: float, row: CheckIn | None) -> CheckIn:
-    if row is None:
-        return CheckIn(client=client, kind=sender.kind, availability=availability, seen_at=now)
-    return row.model_copy(update={"availability": availability, "seen_at": now})
+def _updated(seen: CheckIn, row: CheckIn | None) -> CheckIn:
+    latest = {"availability": seen.availability, "seen_at": seen.seen_at, "software": seen.software}
+    return seen if row is None else row.model_copy(update=latest)
 
 
 def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> TicketRow | None:

@@ -17,6 +17,7 @@ from edgetrain.contracts import RunRecord, RunRow, TaskSpec
 from edgetrain.errors import RequestRefused
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import lines_of
+from edgetrain.reporting.covered import covered_round
 from edgetrain.reporting.facts import CountedRound
 from edgetrain.reporting.reading import Stores, read_round
 from edgetrain.stores.base import find_record, read_record
@@ -34,13 +35,14 @@ class RunCosts:
         self._counted: Callable[[str, str], list[CountedRound]] = lru_cache(REMEMBERED)(lambda *_: [])
 
     def of(self, run: RunRecord, done: int, model_bytes: int) -> RunCost:
-        """Return the cost of a run's first `done` rounds, or of as many as there was time to read."""
+        """Return the cost of a run's first `done` rounds as in its report, or of as many as there was time to read."""
         counted, began = self._counted(run.run_id, run.created_at), self._clock()
         with ThreadPoolExecutor(AT_ONCE) as pool:
             while len(counted) < done and self._clock() - began < READING_SECONDS:
                 numbers = range(len(counted) + 1, min(len(counted) + AT_ONCE, done) + 1)
                 read = list(pool.map(partial(read_round, self._stores, run), numbers))
-                counted += filter(None, takewhile(bool, read))
+                found = filter(None, takewhile(bool, read))
+                counted += found if run.input.privacy is None else map(covered_round, found)
                 if None in read:  # its records were deleted
                     break
         dollars = sum(line.dollars for line in lines_of(counted, run.input, model_bytes))
@@ -50,7 +52,7 @@ class RunCosts:
 def get_run_details(
     stores: Stores, reports: Uploads, costs: RunCosts, now: Callable[[], float], request: Request
 ) -> Response:
-    """Return the details. Those of a private run are made of its input alone.
+    """Return the details. The cost of a private run depends on who was drawn, so only the readers of its report get it.
 
     Raises:
         RequestRefused: there is no such run, or it has no record yet.
@@ -72,7 +74,7 @@ def get_run_details(
             input=given.model_dump(mode="json", exclude={"cohorts"} if admin else {"cohorts", "sites"}),
             client=run.client,
             site_count=len(given.sites),
-            cost=costs.of(run, row.rounds_done, model_bytes) if given.privacy is None else None,
+            cost=costs.of(run, row.rounds_done, model_bytes) if admin or given.privacy is None else None,
             report=_link(reports, row, now()) if admin else None,
         )
     )

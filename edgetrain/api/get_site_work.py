@@ -10,7 +10,9 @@ from edgetrain.api.get_next_task import file_of, ticket_of
 from edgetrain.api.http import NO_STORE, Request, Response, read_query
 from edgetrain.api.queries import SiteWorkQuery
 from edgetrain.contracts import SiteJob, SiteTicket
+from edgetrain.contracts.sites import SiteVisit
 from edgetrain.federated.protocol.features import FEATURES
+from edgetrain.fleet.software import software_of
 from edgetrain.stores.site_work import changed
 from edgetrain.stores.sites import SiteStore
 
@@ -30,7 +32,8 @@ def get_site_work(rounds: Rounds, sites: SiteStore, request: Request) -> Respons
     jobs = sites.jobs_of(site) if run_id is None else filter(None, [sites.job(site, run_id)])
     for job in () if "suspended_at" in request.caller else sorted(jobs, key=lambda job: job.opened_at):
         if job.outcome.result is None and _is_awaited(rounds, job, now):
-            sites.change_job(site, job.terms.run_id, partial(_asked, job), job)
+            visit = SiteVisit(at=now, software=software_of(request.headers))
+            sites.change_job(site, job.terms.run_id, partial(_asked, job, visit), job)
             training = (
                 None
                 if job.training is None
@@ -54,5 +57,9 @@ def _is_awaited(rounds: Rounds, job: SiteJob, now: float) -> bool:
     )
 
 
-def _asked(job: SiteJob, stored: SiteJob | None) -> SiteJob:
-    return changed(stored or job, has_asked=True) if stored is None or stored.ticket == job.ticket else stored
+def _asked(job: SiteJob, visit: SiteVisit, stored: SiteJob | None) -> SiteJob:
+    """Record the first request for this work. Further ones need no write."""
+    row = stored or job
+    if row.ticket != job.ticket or row.outcome.has_asked:
+        return row
+    return changed(row.model_copy(update={"visit": visit}), has_asked=True)

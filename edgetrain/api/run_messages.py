@@ -173,7 +173,9 @@ class RunDetails(Contract):
     )
     client: ClientSettings
     site_count: int = Field(ge=0)
-    cost: RunCost | None = Field(description="Null for a private run, because it would reveal the numbers of updates.")
+    cost: RunCost | None = Field(
+        description="That of a private run is only for administrators, and counts an update for each client that was drawn."
+    )
     report: ReportLink | None = Field(description="Only for administrators, after the run has succeeded or failed.")
 
 

@@ -136,7 +136,7 @@ class DeviceReport(Contract):
     errors: int = Field(ge=0, description="Number of pictures on which the detector failed.")
     queued: int = Field(ge=0, description="Number of pictures that are waiting to be sent.")
     dropped: int = Field(ge=0, description="Number of pictures that were not sent, because the queue was full.")
-    software: str = Field(max_length=40, description="Version of the device's program.")
+    software: str = Field(max_length=limits.SOFTWARE_CHARACTERS, description="Version of the device's program.")
 
 
 class ReportRow(Contract):

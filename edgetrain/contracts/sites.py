@@ -81,6 +81,13 @@ class SiteTerms(Contract):
     alone: Alone | None = optional("For the work `evaluate`.")
 
 
+class SiteVisit(Contract):
+    """When a site has fetched work, and the version of Edgetrain that it named."""
+
+    at: float
+    software: str | None
+
+
 class SiteJob(Contract):
     """The ledger's row of a site's latest work in a run. `training` is set for the work with a model, and `first` with `alone`."""
 
@@ -93,6 +100,7 @@ class SiteJob(Contract):
     training: OpenRound | None = None
     first: StoredFile | None = None
     last_update: CountedUpdate | None = optional()
+    visit: SiteVisit | None = optional("The site's latest in this run, which may have been for earlier work.")
 
 
 class SiteTicket(Contract):

@@ -35,6 +35,7 @@ from edgetrain.device.queue import Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnknown
 from edgetrain.federated.protocol.features import CODE, FEATURES
 from edgetrain.fleet.purposes import Purpose
+from edgetrain.fleet.software import USER_AGENT
 from edgetrain.fleet.tokens import new_token
 from edgetrain.support.p256 import PrivateKey, public_pem
 
@@ -222,8 +223,8 @@ class DeviceApi:
         return reply
 
     def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Answer:
-        token = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}"}
-        return self._http.request(method, self._identity.api + path, {**headers, **token}, body)
+        own = {"Authorization": f"Bearer {self._token(fresh=method != 'GET')}", "User-Agent": USER_AGENT}
+        return self._http.request(method, self._identity.api + path, {**headers, **own}, body)
 
     def _token(self, *, fresh: bool) -> str:
         """Return a token. Each changing request needs a new one (`fresh`); reading requests share one until shortly before it expires."""

@@ -28,7 +28,7 @@ def covered(facts: RunFacts) -> RunFacts:
         and f"the message may be about a client's data; the operator finds it with: edgetrain runs show {facts.run_id}",
         record=facts.record.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}),
         data=_index(facts.data),
-        rounds=tuple(map(_round, facts.rounds)),
+        rounds=tuple(map(covered_round, facts.rounds)),
         open_round=None,
         participation={client: Participation(drawn=taken.drawn) for client, taken in facts.participation.items()},
         head_sha256=None,
@@ -48,8 +48,8 @@ def _without_checksums(facts: RunFacts) -> RunFacts:
     )
 
 
-def _round(facts: RoundFacts) -> RoundFacts:
-    """Return the round as if each drawn client had sent an update."""
+def covered_round(facts: RoundFacts) -> RoundFacts:
+    """Return a private round as if each drawn client had sent an update."""
     return replace(facts, accepted=facts.clients, refused=(), examples=0, train_loss=None, update_bytes=None, tiles=1)
 
 

@@ -86,7 +86,7 @@ class Rollouts:
         return self._to(Signed(body=body, signature=signature), order, percent)
 
     def _to(self, signed: Signed, order: RolloutOrder, percent: int) -> Rollout:
-        enrolled = [row.device for row in self.devices.devices() if row.revoked_at is None]
+        enrolled = [row.device for row in self.devices.devices() if row.revoked_at is None and not row.is_site]
         chosen = sum(is_chosen(order, percent, device) for device in enrolled)
         return Rollout(
             order=signed,

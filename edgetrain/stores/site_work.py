@@ -51,7 +51,7 @@ def outcomes_of(store: SiteStore, terms: SiteTerms) -> tuple[SiteOutcome, ...]:
 
 
 def remove(store: SiteStore, devices: DeviceStore, site: str, device: str, at: str) -> None:
-    """Mark the site that has joined with this key as gone, and revoke the key."""
+    """Mark the site that has joined with this key as gone, and revoke the key. That is last, so that the site can repeat its request."""
 
     def left(row: SiteRow | None) -> SiteRow:
         assert row is not None, "rows of sites are never deleted"  # noqa: S101
@@ -61,12 +61,19 @@ def remove(store: SiteStore, devices: DeviceStore, site: str, device: str, at: s
     devices.revoke(device, at)
 
 
+def revoke(store: SiteStore, devices: DeviceStore, site: SiteRow, at: str) -> None:
+    """Remove a site for the operator. Its key goes first: after a failure, no site is listed as gone whose key still works."""
+    devices.revoke(site.device, at)
+    remove(store, devices, site.name, site.device, at)
+
+
 def changed(job: SiteJob, **outcome: object) -> SiteJob:
     """Return the job with these fields of its outcome."""
     return job.model_copy(update={"outcome": job.outcome.model_copy(update=outcome)})
 
 
 def _given(fresh: SiteJob, stored: SiteJob | None) -> SiteJob:
+    fresh = fresh.model_copy(update={"visit": None if stored is None else stored.visit})
     if stored is None or stored.terms != fresh.terms:
         return changed(fresh, wakes=1)
     if stored.outcome.failure is None:

@@ -26,7 +26,14 @@ def suspend_site(sites: SiteStore, devices: DeviceStore, site: SiteRow, at: str 
         return row.model_copy(update={"suspended_at": since}) if row.device == site.device else row
 
     devices.suspend(site.device, at)
-    return sites.change_site(site.name, changed)
+    row = sites.change_site(site.name, changed)
+    # Another operator may have written one of the two rows meanwhile. The site's row decides.
+    while row.device == site.device:
+        devices.suspend(site.device, row.suspended_at)
+        if (latest := sites.site(site.name) or row) == row:
+            break
+        row = latest
+    return row
 
 
 def _taken_back(row: CheckIn | None) -> CheckIn:

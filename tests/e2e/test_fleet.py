@@ -88,6 +88,7 @@ def test_a_site_from_its_invitation_to_its_revocation(site: Site, see: Open, pla
     edgetrain.new_site(tmp_path / "north.json", str(tmp_path), file=tmp_path / "site.toml").join()
     row = found(tab, "north")
     expect(row).to_contain_text("its own server")
+    expect(row).to_contain_text("no recent work")
     assert Looking("desktop").at("sites", tab) == []
 
     runs = RunsPage(tab)

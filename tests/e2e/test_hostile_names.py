@@ -51,6 +51,7 @@ SITE = {
     "name": NAME,
     "state": "joined",
     "joined_at": TIME,
+    "software": NAME,
     "tasks": [NAME],
     "refusals": [{"run_id": NAME, "round": 1, "reason": NAME}],
 }
@@ -96,7 +97,11 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     tab.get_by_role("table").get_by_role("link").click()
     stays_text(tab, ".facts")
     expect(tab).to_have_title(f"Run {NAME} - Edgetrain")
-    for link, part in {"new-run": "#estimate", "sites": "#at-sites tbody", "models": "#at-models tbody"}.items():
+    for link, part in {
+        "new-run": "#estimate",
+        "sites": "#at-sites td[data-title=Software]",
+        "models": "#at-models tbody",
+    }.items():
         tab.goto(f"{site.url}/#{link}")
         stays_text(tab, part)
     for button in ("Details", "Download", "Roll out"):

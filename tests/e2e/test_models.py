@@ -6,8 +6,10 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from edgetrain import keys
+from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.sdk.models import find_model
 from tests.e2e.conftest import Open, Site
+from tests.e2e.page import Watch
 from tests.e2e.runs_page import figure
 from tests.integration.federation.conftest import TASK, Player
 
@@ -33,13 +35,13 @@ def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: P
 
 @pytest.fixture
 def two_versions(site: Site, second_detector: str) -> str:
-    """Publish the second detector's files again, as version 2."""
+    """Publish the second detector's files again, as version 2, with metrics that do not beat a constant box."""
     federation, task = site.api.cloud.federation, second_detector
     first = find_model(federation, task, 1)
     entries = tuple(entry.model_copy(update={"key": keys.model_file(task, 2, entry.name)}) for entry in first.files)
     for old, new in zip(first.files, entries, strict=True):
         federation.models.put_once(new.key, federation.models.get(old.key))
-    manifest = first.model_copy(update={"version": 2, "files": entries})
+    manifest = first.model_copy(update={"version": 2, "files": entries, "metrics": {"ap50": 0.1, CONSTANT_AP50: 0.2}})
     federation.models.put_once(keys.model_file(task, 2, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
     return task
 
@@ -52,7 +54,7 @@ def confirm(tab: Page, button: str, **fields: str) -> None:
     tab.get_by_role("dialog").locator("[type=submit]").click()
 
 
-def test_promote_roll_out_and_roll_back(site: Site, see: Open, two_versions: str) -> None:
+def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two_versions: str) -> None:
     tab = see(person=site.operator).page
     tab.goto(f"{site.url}/#models/{two_versions}")
     confirm(tab, "Roll out: version 1")
@@ -62,7 +64,17 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, two_versions: str
     confirm(tab, "Roll back devices")
     expect(figure(tab, "devices")).to_have_text("version 1on all devices")
 
+    watch.expect("409")
     confirm(tab, "Promote: version 2")
+    expect(tab.get_by_role("dialog").get_by_role("alert")).to_contain_text("worse than a constant answer")
+    tab.get_by_label("Promote it anyway").check()
+    tab.get_by_role("dialog").locator("[type=submit]").click()
     expect(tab.locator("#models-status")).to_have_text("The endpoint serves version 2.")
     expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("served")
     assert site.api.request("GET", f"/labels/{two_versions}").json()["version"] == 2
+
+    tab.get_by_role("button", name="Promote: version 1").click()
+    expect(tab.get_by_role("dialog")).to_contain_text("Version 2 answers until then")
+    expect(tab.get_by_label("Promote it anyway")).to_be_hidden()
+    tab.get_by_role("dialog").locator("[type=submit]").click()
+    expect(tab.locator("#models-status")).to_have_text("The endpoint serves version 1.")

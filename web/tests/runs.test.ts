@@ -291,8 +291,9 @@ test("a private run shows its epsilon, and no figure that its privacy hides", as
   expect(epsilonWords(run)).toBe("ε\u00a07.96");
   expect(runFigures(run, rounds, { ...DETAILS, cost: null }).slice(1)).toEqual([
     ["epsilon", "7.96 of 8", "per client, delta\u00a01e\u20115"],
-    ["cost", "private", "it would reveal counts"],
+    ["cost", "private", "administrators see an estimate"],
   ]);
+  expect(runFigures(run, rounds, DETAILS).at(-1)).toEqual(["estimated cost", "$0.012", "on AWS, by list prices"]);
   expect(curvesOf([rounds]).map(({ metric }) => metric.title)).toEqual(["Epsilon"]);
 });
 

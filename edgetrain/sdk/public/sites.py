@@ -83,10 +83,9 @@ class Sites:
         Raises:
             SiteInvalid: No site has this name.
         """
-        from edgetrain.stores.site_work import remove
+        from edgetrain.stores.site_work import revoke
 
-        store, devices, row = self._find(name)
-        remove(store, devices, name, row.device, datetime.now(UTC).isoformat(timespec="seconds"))
+        revoke(*self._find(name), datetime.now(UTC).isoformat(timespec="seconds"))
 
     def suspend(self, name: str) -> None:
         """Give a site no work until `restore`. New runs that name it are refused, and runs in progress go without it if they may.
@@ -125,11 +124,11 @@ class Sites:
 
         Args:
             task: The name or the file of the task that the sites were invited for.
-            sites: Their names. Default: all that have joined for the task.
+            sites: Their names. Default: all that have joined for the task and are not suspended.
             wait: The most seconds to wait for the answers to each of a few questions.
 
         Raises:
-            SiteInvalid: A site has not joined for the task.
+            SiteInvalid: A site has not joined for the task, or is suspended.
             SitesFailed: A site has refused, or has not answered.
         """
         from edgetrain.datasets.descriptions import describe

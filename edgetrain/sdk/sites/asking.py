@@ -25,17 +25,20 @@ from edgetrain.stores.sites import SiteStore, Wake
 
 
 def sites_for(store: SiteStore, task: str, named: Sequence[str] | None) -> tuple[str, ...]:
-    """Return the named sites, or all that have joined for a task.
+    """Return the named sites, or all that have joined for a task and are not suspended.
 
     Raises:
         SiteInvalid: there is none, or a named one is not among them.
     """
-    joined = [row.name for row in store.sites() if row.left_at is None and task in row.tasks]
+    joined = {row.name: row for row in store.sites() if row.left_at is None and task in row.tasks}
     if not joined:
         raise SiteInvalid(f"no site has joined for task {task}: see `edgetrain sites list`, or invite one")
     if unknown := [name for name in named or () if name not in joined]:
         raise SiteInvalid(f"site {unknown[0]!r} has not joined for task {task}: expected some of {', '.join(joined)}")
-    return tuple(dict.fromkeys(named or joined))
+    chosen = named or [name for name, row in joined.items() if row.suspended_at is None] or list(joined)
+    if suspended := [name for name in chosen if joined[name].suspended_at is not None]:
+        raise SiteInvalid(f"site {suspended[0]} is suspended: lift that with `edgetrain sites restore {suspended[0]}`")
+    return tuple(dict.fromkeys(chosen))
 
 
 class Questions:

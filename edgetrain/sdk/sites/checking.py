@@ -58,6 +58,7 @@ def _leaves(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Ite
     size = "" if spec is None else f" of {spec.exchanged(spec.client).parameters:,} numbers"
     yield ", ".join([f"a model update{size} in each round", masked, *noise])
     yield "the number of training examples, and the code of a refusal"
+    yield "its version of Edgetrain"
     sentences = {
         "metrics": f"counts and sums about a model's answers on the test set, {masked}",
         "own_metrics": "a model's metrics on the test set, under the site's name",

@@ -125,7 +125,7 @@ class Callers:
     def _ask_about_the_fleet(self, number: int) -> None:
         name, how = f"granted-{number}", {"headers": self.operator}
         (device,) = self._ask("ListFleet", "GET", f"/devices?prefix={name}&limit=1", **how).json()["devices"]
-        assert (device["name"], device["software"], len(device["training"])) == (name, "test", 1)
+        assert (device["name"], device["software"], len(device["training"])) == (name, __version__, 1)
         if self.api.request("POST", "/devices", json={"name": name}, **how).status_code != 409:
             raise Refused("InviteToFleet")
         self._ask("InviteToFleet", "POST", "/sites", json={"name": name, "tasks": [DIGITS], "account": None}, **how)

@@ -409,3 +409,33 @@ def test_only_a_device_that_allows_its_code_gets_a_trainers_round(cloud: Cloud) 
     asked = (cloud.ask("ada"), cloud.ask("d-1"), cloud.ask("d-1", features="trainer"))
     assert [answer.headers["X-Waits-For"] for answer in asked] == ["trainer", "upgrade", "code"]
     assert cloud.ask("d-1", features=f"trainer,code_{code}").body.trainer == code
+
+
+@pytest.mark.parametrize(
+    ("agent", "software"),
+    [
+        ("edgetrain/1.2rc1+own.3", "1.2rc1+own.3"),
+        ("edgetrain/1.2 proxy/3", "1.2"),
+        ("python-urllib3/2.5.0", None),
+        ("edgetrain/", None),
+        ("edgetrain/1<b>", None),
+        ("edgetrain/1\n", None),
+        ("edgetrain/" + "1" * (limits.SOFTWARE_CHARACTERS + 1), None),
+    ],
+)
+def test_a_device_gets_work_with_any_user_agent_and_only_a_version_is_stored(
+    cloud: Cloud, agent: str, software: str | None
+) -> None:
+    cloud.open()
+    assert cloud.ask("d-1", agent).status == 200
+    assert cloud.rounds.tickets.checked_in("digits", "d-1").software == software
+
+
+def test_another_version_waits_for_the_next_write_of_the_row(cloud: Cloud) -> None:
+    stored = partial(cloud.rounds.tickets.checked_in, "digits", "d-1")
+    cloud.ask("d-1")
+    cloud.ask("d-1", "edgetrain/2")
+    assert "software" not in stored().model_dump(), "the row is that of an earlier version"
+    cloud.clock[0] += limits.CHECK_IN_KEPT_SECONDS + 1
+    cloud.ask("d-1", "edgetrain/2")
+    assert stored().software == "2"

@@ -24,9 +24,18 @@ from edgetrain.contracts import (
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.enrolling import enrolled
 from edgetrain.device.queue import Sighting
-from edgetrain.errors import ApiRefused, DeviceRefused, InvalidRunInput, RequestRefused, UsageError
+from edgetrain.errors import (
+    ApiRefused,
+    DeviceRefused,
+    InvalidRunInput,
+    RequestRefused,
+    SiteInvalid,
+    TransientError,
+    UsageError,
+)
 from edgetrain.sdk import devices as commands
 from edgetrain.sdk.participants import restore
+from edgetrain.sdk.sites.asking import sites_for
 from edgetrain.stores.rows import row_item
 from edgetrain.stores.site_work import hand_out
 from edgetrain.support.p256 import new_key
@@ -175,6 +184,19 @@ def test_a_device_shows_when_it_was_seen_what_it_runs_and_its_refusals(console: 
     ]
 
 
+def test_a_device_shows_the_version_that_it_has_named_last(console: Console) -> None:
+    def software() -> str | None:
+        return console.ask("GET", "/devices").json["devices"][0]["software"]
+
+    console.add_device("porch", "id")
+    check_in(console, "id", software="1.0")
+    assert software() == "1.0", "it only trains"
+    console.cloud.devices.put_report(ReportRow(device="id", report=REPORT, reported_at=JOINED))
+    assert software() == "1.0", "its report is older"
+    check_in(console, "id")
+    assert software() == REPORT.software, "earlier versions name it only in reports"
+
+
 def test_a_suspended_device_contributes_nothing_but_gets_models(console: Console) -> None:
     device, own = enrol(console, "porch")
     console.cloud.roll_out(1)
@@ -286,3 +308,68 @@ def test_a_suspended_site_gets_no_work(console: Console) -> None:
     assert console.ask("POST", "/sites/north/resume").json["state"] == "joined"
     assert console.cloud.devices.device(key).suspended_at is None
     console.world.start(sites=["north"], clients_per_round=1)
+
+
+def test_a_site_that_misses_a_round_keeps_its_last_visit_and_its_version(console: Console) -> None:
+    def fetch(now: float, agent: str) -> None:
+        request = Request(headers={"user-agent": agent}, caller={"device": "key-north", "site": "north"})
+        assert get_site_work(SimpleNamespace(now=lambda: now), console.sites, request).status == 200
+
+    def seen() -> tuple[str | None, str | None]:
+        (site,) = console.ask("GET", "/sites").json["sites"]
+        return site["seen_at"], site["software"]
+
+    row, first = console.add_site("north"), job("north", "run", 100)
+    hand_out(console.sites, lambda *_: True, {"north": first})
+    assert seen() == (None, None)
+    fetch(120, "edgetrain/1.0")
+    stored = console.sites.job("north", "run")
+    fetch(130, "edgetrain/1.0")
+    assert console.sites.job("north", "run") == stored, "asking again writes nothing"
+    second = job("north", "run", 300).model_copy(update={"terms": first.terms.model_copy(update={"round": 2})})
+    hand_out(console.sites, lambda *_: True, {"north": second})
+    assert seen() == ("1970-01-01T00:02:00+00:00", "1.0")
+    successor = row.model_copy(update={"device": "other", "joined_at": "1970-01-01T00:04:00+00:00"})
+    console.sites.change_site("north", lambda _: successor)
+    assert seen() == (None, None), "that was another site with this name"
+
+
+def test_questions_go_only_to_sites_that_are_not_suspended(console: Console) -> None:
+    console.add_site("north")
+    console.ask("POST", "/sites/north/suspend")
+    with pytest.raises(SiteInvalid, match="sites restore north"):
+        sites_for(console.sites, "toy", None)
+    console.add_site("south")
+    assert sites_for(console.sites, "toy", None) == ("south",)
+    with pytest.raises(SiteInvalid, match="north is suspended"):
+        sites_for(console.sites, "toy", ["south", "north"])
+
+
+@pytest.mark.parametrize("writes_before", [1, 2])
+@pytest.mark.parametrize(("first", "second"), [("suspend", "resume"), ("resume", "suspend")])
+def test_a_site_and_its_key_agree_after_two_operators_have_changed_them_at_once(
+    console: Console, monkeypatch: pytest.MonkeyPatch, first: str, second: str, writes_before: int
+) -> None:
+    key, table = console.add_site("north").device, console.cloud.table
+    console.ask("POST", f"/sites/north/{second}")
+    put_item, writes = table.put_item, []
+
+    def interrupted(**asked: object) -> None:
+        put_item(**asked)
+        writes.append(asked)
+        if len(writes) == writes_before:
+            console.ask("POST", f"/sites/north/{second}")
+
+    monkeypatch.setattr(table, "put_item", interrupted)
+    assert console.ask("POST", f"/sites/north/{first}").status == 200
+    assert console.cloud.devices.device(key).suspended_at == console.sites.site("north").suspended_at
+
+
+def test_a_site_is_not_listed_as_revoked_while_its_key_works(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
+    def unavailable(*_: object) -> None:
+        raise TransientError("the ledger does not answer")
+
+    console.add_site("north")
+    monkeypatch.setattr(console.cloud.devices, "revoke", unavailable)
+    assert console.ask("POST", "/sites/north/revoke", {"confirm": "north"}).error == "storage_unavailable"
+    assert console.ask("GET", "/sites").json["sites"][0]["state"] == "joined"

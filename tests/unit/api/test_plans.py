@@ -11,6 +11,7 @@ from edgetrain.errors import PermanentError, UsageError
 from edgetrain.federated.input_checks import parse_input
 from edgetrain.reporting import planning
 from edgetrain.reporting.costs import cost_of
+from edgetrain.reporting.covered import covered
 from edgetrain.reporting.reading import read_facts
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.sdk.data import Split, import_data
@@ -150,6 +151,17 @@ def test_the_cost_is_that_of_the_report(console: Console) -> None:
     assert (found["cost"]["rounds"], found["input"]["clients_per_round"]) == (3, 4)
 
 
+def test_the_cost_of_a_private_run_is_that_of_its_report_and_only_for_its_readers(console: Console) -> None:
+    world = console.world
+    world.start(rounds=1, clients_per_round=10, updates_per_tile=2, **PRIVATE)
+    world.reserve()
+    world.play()
+    facts = read_facts(console.stores, RUN)
+    in_report, in_truth = (round(cost_of(one).dollars, 6) for one in (covered(facts), facts))
+    assert console.ask("GET", f"/runs/{RUN}/details").json["cost"]["dollars"] == in_report != in_truth
+    assert console.ask("GET", f"/runs/{RUN}/details", claims=VISITOR).json["cost"] is None
+
+
 def test_a_long_run_is_added_up_over_several_requests(console: Console) -> None:
     play(console.world, rounds=6, clients=2)
     read = console.stores.runs.get
@@ -173,9 +185,7 @@ def test_only_readers_of_the_report_get_it_and_the_names_of_sites(console: Conso
     assert (public.json["report"], public.json["site_count"], "north" in public.body) == (None, 1, False)
 
 
-def test_named_cohorts_and_the_cost_of_a_private_run_are_left_out(console: Console) -> None:
+def test_named_cohorts_are_left_out(console: Console) -> None:
     console.world.start("named", rounds=1, clients_per_round=1, cohorts=[["client-03"]])
     assert "client-03" not in console.ask("GET", "/runs/named/details").body
-    console.world.start("private", **PRIVATE)
-    assert console.ask("GET", "/runs/private/details").json["cost"] is None
     assert console.ask("GET", "/runs/never/details").error == "run_not_found"

@@ -157,3 +157,9 @@ def test_a_deployment_may_forbid_the_api_to_sign(console: Console) -> None:
     assert console.ask("GET", "/models").json["can_roll_out"] is False
     assert console.ask("POST", "/models/objects/rollout", {"version": 1}).error == "signing_disabled"
     assert console.ask("POST", "/models/objects/rollback", {"sequence": 1}).error == "signing_disabled"
+
+
+def test_a_roll_out_does_not_count_sites_as_devices(console: Console) -> None:
+    console.add_device("porch", "id")
+    console.add_site("north")
+    assert console.ask("POST", "/models/objects/rollout", {"version": 1, "percent": 100}).json["chosen"] == 1

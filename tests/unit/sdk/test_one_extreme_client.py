@@ -71,7 +71,8 @@ ASKED_AT_THE_CONSOLE = {
     "GET /plans/options": "/plans/options",
     "GET /models": "/models",
 }
-TIMES = re.compile(rb"\d{4}-\d\d-\d\d[T ][\d:.]+|<dt>(time|cost)</dt><dd>[^<]+")
+#: Times, and the cost that follows from them for readers of the report.
+TIMES = re.compile(rb'\d{4}-\d\d-\d\d[T ][\d:.]+|<dt>(time|cost)</dt><dd>[^<]+|(?<="cost":\{)"dollars":[\d.e-]+,')
 #: What a run with `example_privacy` shows of its durations, which a private run leaves out.
 DURATIONS = re.compile(
     rb'"(seconds|dollars)": ?[\d.e-]+|<section aria-labelledby="(steps|cost)">.*?</section>|>[\d.]+( m?s)?</td></tr>',
@@ -118,6 +119,7 @@ def publish(folder, monkeypatch, options, given):
     answers = {path: api.ask("GET", path) for path in ASKED.values()}
     console = Console(stores)
     answers |= {path: console.ask("GET", path) for path in ASKED_AT_THE_CONSOLE.values()}
+    answers["public details"] = console.ask("GET", "/runs/run/details", claims={"scope": "edgetrain/detect"})
     assert {answer.status for answer in answers.values()} == {200}
     seen |= {path: answer.body for path, answer in answers.items()}
     seen |= {
@@ -186,6 +188,7 @@ def test_a_private_run_has_no_trace_of_the_client_and_counts_no_cohort(tmp_path,
     assert [(one["updates"], one["refused"], one["seconds"]) for one in rounds] == [({"lambda": 27}, [], 0)] * 3
     live = json.loads(published["live 1"])["live"]
     assert (live["clients"], live["updates"]) == ({"lambda": 27}, {})
+    assert json.loads(published["public details"])["cost"] is None
     spent = read_privacy(federation, "pay")
     assert (spent.without_privacy, spent.statistics[0].epsilon) == ((), pytest.approx(2, abs=0.01))
     assert 8 < json.loads(published["/models/pay/latest"])["lineage"]["epsilon"] == spent.epsilon < 8.6

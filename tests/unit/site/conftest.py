@@ -235,6 +235,7 @@ class Operator(Federation):
             return Answer(200 if self.stores.runs.put_once(parts.path[1:], body or b"").created else 412, {}, b"")
         path = parts.path.removeprefix("/api")
         event = {"routeKey": f"{method} {path}", "rawQueryString": parts.query, "body": (body or b"").decode()}
+        event["headers"] = dict(headers)
         if path != "/device/enrolment":
             result = self._authorise({"identitySource": [headers["Authorization"]]}, FakeContext())
             if not result["isAuthorized"]:

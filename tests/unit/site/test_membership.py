@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from edgetrain import keys, limits
+from edgetrain import __version__, keys, limits
 from edgetrain.contracts import AuditRecord, Availability, SiteAnswer, SiteResult, SiteStep, UpdateOffer, WakeMessage
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.enrolling import enrolled
@@ -226,3 +226,9 @@ def test_a_server_deletes_old_work_and_nothing_else(operator: Operator):
     assert any(north.store.keys(layout.OUTBOX))
     sweep(north.store, limits.SITE_WORK_DAYS * 86_400 + 1)
     assert {key.partition("/")[0] for key in north.store.keys("")} - {"notes"} == {"identity", "audit"}
+
+
+def test_a_site_names_its_version_when_it_fetches_work(operator: Operator):
+    operator.begin()
+    operator.play()
+    assert {job.visit.software for job in operator.rows.jobs_in(RUN, operator.sites)} == {__version__}

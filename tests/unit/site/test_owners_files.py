@@ -159,6 +159,7 @@ def test_the_check_counts_the_examples_and_says_what_would_leave():
     assert (task.data, task.examples, task.test_examples, task.notes[1:]) == ("../my data", 80, 20, ())
     assert task.leaves[0] == "a model update of 8 numbers in each round, masked, in a sum of at least 2 sites"
     assert not any("loss" in sentence for sentence in task.leaves)
+    assert "its version of Edgetrain" in task.leaves
 
 
 @pytest.mark.parametrize(

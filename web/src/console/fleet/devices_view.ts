@@ -7,7 +7,7 @@ import { deadline } from "../numbers";
 import { command, field, hint, nameField } from "../parts";
 import type { Screen } from "../screen";
 import { type Device, Devices } from "./fleet";
-import { lines, Roster } from "./roster";
+import { lines, Roster, timeAgo } from "./roster";
 import { changesIn, commandLine, deviceState, refusalsOf } from "./words";
 
 export function showDevices(screen: Screen): Promise<void> {
@@ -16,7 +16,6 @@ export function showDevices(screen: Screen): Promise<void> {
     noun: "device",
     about: "Machines that run a published detector, or train on their own data.",
     columns: [
-      { title: "Software", cell: ({ software }) => software },
       {
         title: "Model",
         cell: ({ models }) =>
@@ -29,7 +28,7 @@ export function showDevices(screen: Screen): Promise<void> {
       },
       { title: "Refusals", look: "text", cell: (device) => lines(refusalsOf(device)) || "none" },
     ],
-    seenAt: (device) => device.seen_at ?? device.enrolled_at,
+    lastSeen: (device) => timeAgo(device.seen_at ?? device.enrolled_at),
     stateOf: deviceState,
     changesOf: (device) => changesIn(deviceState(device)),
     suspension: "It gets no training work and cannot send pictures, but still gets models.",

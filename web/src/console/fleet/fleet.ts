@@ -30,6 +30,7 @@ const SITE = record({
   region: optional(anyText),
   tasks: listOf(text),
   seen_at: optional(text),
+  software: optional(anyText),
   refusals: listOf(record({ run_id: text, round: number, reason: anyText })),
 });
 const ENROLMENT = record({ name: text, code: text, api: text, expires_at: text });

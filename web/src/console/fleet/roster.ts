@@ -12,6 +12,7 @@ import { Pager } from "./pager";
 
 interface Member {
   readonly name: string;
+  readonly software: string | null;
 }
 
 /** What differs between devices and sites. */
@@ -19,8 +20,7 @@ export interface Kind<M extends Member> {
   readonly noun: "device" | "site";
   readonly about: string;
   readonly columns: readonly Column<M>[];
-  /** Returns the time of the member's last request. */
-  readonly seenAt: (member: M) => string;
+  readonly lastSeen: (member: M) => Child;
   readonly stateOf: (member: M) => readonly [string, Tone];
   readonly changesOf: (member: M) => readonly Change[];
   /** What a suspension does, and a revocation. */
@@ -49,7 +49,8 @@ export class Roster<M extends Member> {
     const columns: readonly Column<M>[] = [
       { title: "Name", cell: ({ name }) => make("strong", {}, name) },
       { title: "State", cell: (member) => badge(...kind.stateOf(member)) },
-      { title: "Last seen", cell: (member) => timeAgo(kind.seenAt(member)) },
+      { title: "Last seen", cell: kind.lastSeen },
+      { title: "Software", cell: ({ software }) => software },
       ...kind.columns,
       { title: "Actions", look: "tools", cell: (member) => this.#tools(member) },
     ];
@@ -152,7 +153,7 @@ export class Roster<M extends Member> {
   }
 }
 
-function timeAgo(time: string): HTMLElement {
+export function timeAgo(time: string): HTMLElement {
   return make("time", { dateTime: time, title: moment(time) }, ago(time));
 }
 

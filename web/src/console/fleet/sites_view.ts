@@ -8,7 +8,7 @@ import { moment } from "../numbers";
 import { command, field, hint, link, nameField, twoLines } from "../parts";
 import type { Screen } from "../screen";
 import { type Site, Sites } from "./fleet";
-import { lines, Roster } from "./roster";
+import { lines, Roster, timeAgo } from "./roster";
 import { changesIn, commandLine, siteState } from "./words";
 
 export function showSites(screen: Screen): Promise<void> {
@@ -26,7 +26,8 @@ export function showSites(screen: Screen): Promise<void> {
       { title: "Tasks", cell: ({ tasks }) => lines(tasks) },
       { title: "Refusals", look: "text", cell: ({ refusals }) => lines(refusals.map(refusal)) || "none" },
     ],
-    seenAt: (site) => site.seen_at ?? site.joined_at,
+    // The service remembers a site's work only for some days, so the time of joining may be long before its last request.
+    lastSeen: ({ seen_at: seen }) => (seen === null ? "no recent work" : timeAgo(seen)),
     stateOf: siteState,
     changesOf: (site) => changesIn(siteState(site)),
     suspension: "It gets no work until you resume it.",

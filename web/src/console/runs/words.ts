@@ -144,12 +144,17 @@ export function runFigures(run: Run, rounds: readonly Round[], details: Details 
     );
   }
   if (details !== null) {
-    const { cost } = details;
-    const note =
-      cost !== null && cost.rounds < done ? `of ${counted(cost.rounds, "round")}, on AWS` : "on AWS, by list prices";
-    all.push(cost === null ? ["cost", "private", "it would reveal counts"] : ["cost", dollars(cost.dollars), note]);
+    all.push(costFigure(run, details));
   }
   return all;
+}
+
+function costFigure({ privacy, rounds_done: done }: Run, { cost }: Details): Figure {
+  if (cost === null) {
+    return ["cost", "private", "administrators see an estimate"];
+  }
+  const note = cost.rounds < done ? `of ${counted(cost.rounds, "round")}, on AWS` : "on AWS, by list prices";
+  return [privacy?.unit === "client" ? "estimated cost" : "cost", dollars(cost.dollars), note];
 }
 
 /** Return the figures of an estimate. */

@@ -1,0 +1,17 @@
+"""The version of Edgetrain that a device or a site names in its requests."""
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain import __version__, limits
+
+USER_AGENT: Final = f"edgetrain/{__version__}"
+#: A version has the characters of PEP 440. Other products may follow it.
+_NAMED: Final = re.compile(rf"edgetrain/([0-9][0-9A-Za-z.+!-]{{0,{limits.SOFTWARE_CHARACTERS - 1}}})(?: |\Z)")
+
+
+def software_of(headers: Mapping[str, str]) -> str | None:
+    """Return the version in a request's `User-Agent`. None for any other text, which earlier versions and other programs send."""
+    match = _NAMED.match(headers.get("user-agent", ""))
+    return None if match is None else match[1]
