@@ -14,7 +14,7 @@ from unittest.mock import patch
 import pytest
 import requests
 
-from edgetrain import Deployment, keys, limits
+from edgetrain import Deployment, __version__, keys, limits
 from edgetrain.api.get_site_work import FRESH_SECONDS
 from edgetrain.contracts import DeviceReport, SiteAnswer, SiteResult, VersionFailure
 from edgetrain.contracts.scopes import written
