@@ -64,7 +64,7 @@ class PlanDocument(Document):
     privacy: PrivacyPlan | None = Field(default=None, description="Null if the run is not private.")
     example_privacy: ExamplePrivacyPlan | None = Field(default=None, description="Null if the run has none.")
     warnings: tuple[str, ...] = Field(
-        default=(), description="Quotas of AWS that the run may exceed, and what to change."
+        default=(), description="What the estimate leaves out, and quotas of AWS that the run may exceed."
     )
 
 

@@ -2,7 +2,7 @@
 
 Counted in histories without retries (tests/unit/deployment/stepfunctions/test_hand_over.py counts again):
 
-- a round: 40, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices. Each client has its own execution;
+- a round: 42, and 7 for each tile (5 of its task, 2 of its iteration), and 6 to wait for devices. Each client has its own execution;
 - a hand-over: 8 (6 of the task that waits, 2 of the Choice);
 - once in a run's first execution: 23 (its start and end, StartRun, the first Choice, PublishModel, WriteReport, how it ended).
 """

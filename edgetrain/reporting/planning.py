@@ -174,7 +174,11 @@ def estimate(stores: Stores, platform: Platform, run_input: Mapping[str, Any]) -
 
 
 def _warnings(wanted: RunInput, work: Work) -> Iterator[str]:
-    """Yield a sentence for each quota of AWS that the run may exceed."""
+    """Yield a sentence for what the estimate leaves out, and for each quota of AWS that the run may exceed."""
+    if wanted.devices:
+        yield (
+            f"The estimate leaves out devices and browsers. Each round may wait up to {wanted.device_wait_seconds:,} seconds for them."
+        )
     most = limits.STS_REQUESTS_PER_SECOND
     seconds_of_a_client = work.client_seconds / wanted.functions + CLIENT_REQUESTS_SECONDS
     if wanted.functions > most and work.batches > most * seconds_of_a_client:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 #: Engine of a task's first model on this machine -> its description.
 ENGINES: Final = {
-    "native": "native C code (LiteRT in browsers and on small devices)",
+    "native": "native C code (LiteRT in browsers)",
     "litert": "LiteRT",
     "trainer": "the task's own code, in simulations, on devices and at sites",
     None: "unknown until the program is built: edgetrain tasks build",

@@ -142,3 +142,11 @@ def test_what_cannot_be_planned(world: Ticking) -> None:
         plan(deployed(world), {"task": "digits"})
     with pytest.raises(UsageError, match="clients that are Lambda functions"):
         plan(deployed(world), {"task": "toy", "cohort": {"device": 3}})
+
+
+def test_a_plan_says_that_it_leaves_out_devices(monkeypatch: pytest.MonkeyPatch, world: Ticking) -> None:
+    monkeypatch.setattr(planning, "_measured", lambda *_: 0.0)
+    wanted = {"task": "toy", "cohort": {"lambda": 2, "device": 3}, "device_wait_seconds": 90}
+    assert plan(deployed(world), wanted).warnings == (
+        "The estimate leaves out devices and browsers. Each round may wait up to 90 seconds for them.",
+    )
