@@ -21,7 +21,7 @@ from edgetrain.reporting.covered import covered_round
 from edgetrain.reporting.facts import CountedRound
 from edgetrain.reporting.reading import Stores, read_round
 from edgetrain.stores.base import find_record, read_record
-from edgetrain.stores.run_history import find_row
+from edgetrain.stores.run_history import find_row, first_row
 
 #: Number of runs whose rounds a warm function remembers.
 REMEMBERED: Final = 16
@@ -59,10 +59,10 @@ def get_run_details(
     """
     parameters(request)
     run_id, admin = request.path["run"], is_admin(request)
-    row = find_row(stores.ledger, run_id) if keys.is_id(run_id) else None
-    run = None if row is None else find_record(stores.runs, keys.run_record(run_id), RunRecord)
-    if row is None or run is None:
+    run = find_record(stores.runs, keys.run_record(run_id), RunRecord) if keys.is_id(run_id) else None
+    if run is None:
         raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
+    row = find_row(stores.ledger, run_id) or first_row(run)  # StartRun writes the row after the record
     spec = read_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     given = run.input.model_copy(update={"rounds": row.rounds})
     model_bytes = spec.exchanged(run.client).model_bytes

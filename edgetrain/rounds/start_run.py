@@ -40,7 +40,7 @@ from edgetrain.rounds.shared import Clock, RoundStores, position, read_exchanged
 from edgetrain.rounds.site_rounds import check_sites
 from edgetrain.stores.base import read_record, read_verified, write_record
 from edgetrain.stores.current_task import file_of, find_base_version, find_index, has_trainer, read_index, read_program
-from edgetrain.stores.run_history import read_run_record
+from edgetrain.stores.run_history import first_row, read_run_record
 from edgetrain.stores.strategy_code import read_strategy_code
 
 
@@ -74,7 +74,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
     check_resumable(f"run {run_id!r}", record.input, given)
     check_example_epsilon(record, given.rounds)
     _put_initial_model(stores, record)
-    row = stores.ledger.create_run(_row(record))
+    row = stores.ledger.create_run(first_row(record))
     if not _is_complete(row, given.rounds):
         check_not_deleted(stores, record, row.rounds_done + 1)
         require_privacy(stores, record.input)
@@ -299,15 +299,3 @@ def _taken_over_by(execution_arn: str, rounds: int, row: RunRow) -> RunRow:
 
 def _is_complete(row: RunRow, rounds: int) -> bool:
     return row.status == "SUCCEEDED" and rounds <= row.rounds
-
-
-def _row(record: RunRecord) -> RunRow:
-    return RunRow(
-        run_id=record.run_id,
-        task=record.task,
-        status="RUNNING",
-        execution_arn=record.execution_arn,
-        created_at=record.created_at,
-        rounds=record.input.rounds,
-        is_reported=record.input.sites_report,
-    )

@@ -69,6 +69,19 @@ def settled(ledger: Ledger, describe: Callable[[str], Execution | None], row: Ru
     return RunState(row, row.status, row.error, row.cause)
 
 
+def first_row(record: RunRecord) -> RunRow:
+    """Return the row with which a run begins."""
+    return RunRow(
+        run_id=record.run_id,
+        task=record.task,
+        status="RUNNING",
+        execution_arn=record.execution_arn,
+        created_at=record.created_at,
+        rounds=record.input.rounds,
+        is_reported=record.input.sites_report,
+    )
+
+
 def find_row(ledger: Ledger, run_id: str) -> RunRow | None:
     """Return a run's row, or None."""
     try:

@@ -308,6 +308,7 @@ test("fetches details only when they exist, have changed, are incomplete, or the
   await watchDetails(
     { details },
     () => states[turn] as Run,
+    false,
     () => fetched.push(turn),
     ended.signal,
     async () => {
@@ -320,6 +321,19 @@ test("fetches details only when they exist, have changed, are incomplete, or the
   );
   vi.useRealTimers();
   expect(fetched).toEqual([1, 2, 3, 5, 7]);
+});
+
+test.each([
+  [3, 3],
+  [99, 10],
+])("asks again for a report that comes with request %i, %i times in all", async (comesAt, expected) => {
+  const { run } = await progressWith({ status: "SUCCEEDED" });
+  const [ended, report] = [new AbortController(), { url: "https://example.com/report" }];
+  let [turn, asked] = [0, 0];
+  const details = async () => ({ ...DETAILS, report: ++asked < comesAt ? null : report });
+  const pause = async () => (++turn === 20 ? ended.abort() : undefined);
+  await watchDetails({ details }, () => run, true, vi.fn(), ended.signal, pause);
+  expect(asked).toBe(expected);
 });
 
 test("lists settings by their names in the input", () => {

@@ -126,7 +126,8 @@ class Models:
         """Let `percent` of the devices run a version. The roll-out halts if it fails on too many of them."""
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
-        return self._rollouts().roll_out(self._find(task, version), percent)
+        manifest = self._find(task, version)
+        return self._rollouts().roll_out(manifest, percent)
 
     def rollback(self, task: str | Path) -> "RolloutDocument":
         """Return all devices to the version before the last roll-out."""

@@ -189,3 +189,10 @@ def test_named_cohorts_are_left_out(console: Console) -> None:
     console.world.start("named", rounds=1, clients_per_round=1, cohorts=[["client-03"]])
     assert "client-03" not in console.ask("GET", "/runs/named/details").body
     assert console.ask("GET", "/runs/never/details").error == "run_not_found"
+
+
+def test_a_run_has_details_before_its_row_is_written(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
+    console.world.start(rounds=4, clients_per_round=2)
+    monkeypatch.setattr("edgetrain.api.get_run_details.find_row", lambda *_: None)
+    found = console.ask("GET", f"/runs/{RUN}/details").json
+    assert (found["input"]["rounds"], found["cost"]["rounds"], found["report"]) == (4, 0, None)

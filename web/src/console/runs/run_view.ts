@@ -110,9 +110,9 @@ class RunView {
     this.#watched = watched;
     if (isFirst) {
       const current = () => (this.#watched ?? watched).run;
-      void this.screen.load(() =>
-        watchDetails(this.#runs, current, (details) => this.#showDetails(details), this.screen.signal),
-      );
+      const { rights, signal } = this.screen;
+      const show = (details: Details) => this.#showDetails(details);
+      void this.screen.load(() => watchDetails(this.#runs, current, rights.runs, show, signal));
     }
     const { run, rounds, live } = watched;
     setText(this.#status, statusWords(run, live));

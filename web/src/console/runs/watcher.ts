@@ -6,7 +6,7 @@ import type { Details, Live, Round, Run, Runs } from "./runs";
 
 /** Seconds between two requests. */
 const SECONDS = 3;
-/** Number of requests within which a resumed run has to be running again. */
+/** Number of requests within which a resumed run has to be running again, and the report of an ended one has to be stored. */
 const MOST_REQUESTS = 10;
 
 /** A run with all its rounds. */
@@ -59,15 +59,20 @@ export async function watchRun(
 /** Seconds after which details are fetched again, because the report's URL is valid for 15 minutes. */
 const FRESH_SECONDS = 600;
 
-/** Fetch a run's details whenever `current` shows that they have changed, until `signal` is aborted. */
+/** Fetch a run's details whenever `current` shows that they have changed, until `signal` is aborted.
+ *
+ * Set `readsReports` for a user who gets the report. A run stores it a moment after it has ended.
+ */
 export async function watchDetails(
   runs: Pick<Runs, "details">,
   current: () => Run,
+  readsReports: boolean,
   updated: (details: Details) => void,
   signal: AbortSignal,
   pause?: Pause,
 ): Promise<void> {
   let last = { state: "", at: 0, covered: 0 };
+  let withoutReport = 0;
   const request = async (): Promise<number> => {
     const { run_id: id, status, rounds_done: done, strategy } = current();
     const state = `${status} ${done}`;
@@ -77,7 +82,10 @@ export async function watchDetails(
     const details = await runs.details(id);
     const covered = details.cost?.rounds ?? done;
     const isGrowing = covered < done && covered > last.covered; // the cost of a long run is added up over several requests
-    last = { state: isGrowing ? "" : state, at: Date.now(), covered };
+    const lacksReport = readsReports && details.report === null && (status === "SUCCEEDED" || status === "FAILED");
+    withoutReport = lacksReport ? withoutReport + 1 : 0;
+    const asksAgain = isGrowing || (lacksReport && withoutReport < MOST_REQUESTS);
+    last = { state: asksAgain ? "" : state, at: Date.now(), covered };
     updated(details);
     return SECONDS;
   };
