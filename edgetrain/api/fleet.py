@@ -33,7 +33,7 @@ class Fleet:
         """Return a device by its id.
 
         Raises:
-            RequestRefused: there is none.
+            RequestRefused: no device has this id.
         """
         row = self.devices.device(device) if keys.is_id(device) else None
         if row is None or row.is_site:
@@ -44,7 +44,7 @@ class Fleet:
         """Return a site by its name.
 
         Raises:
-            RequestRefused: there is none.
+            RequestRefused: no site has this name.
         """
         row = self.sites.site(name) if keys.is_id(name) else None
         if row is None:

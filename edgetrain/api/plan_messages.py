@@ -26,7 +26,7 @@ class StartableTask(Contract):
 
 
 class PlanOptions(Contract):
-    """What a run's input can name."""
+    """The tasks and strategies that a run can use."""
 
     tasks: tuple[StartableTask, ...]
     strategies: tuple[str, ...]
@@ -48,7 +48,7 @@ class Estimate(Contract):
 
 
 class RunPlan(Contract):
-    """What would happen if a run were started now."""
+    """The estimate for a run that starts now, or the reason why it would be refused."""
 
     refusal: str | None = Field(default=None, description="Why it would be refused. All other fields are then null.")
     rounds: int | None = None

@@ -148,7 +148,7 @@ class WatchedRun(Contract):
 
 
 class RunCost(Contract):
-    """What a run costs on AWS by list prices, as in its report."""
+    """A run's cost on AWS by list prices, as in its report."""
 
     dollars: float
     rounds: int = Field(description="Number of rounds that it covers. If more are done, ask again for the rest.")

@@ -78,7 +78,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Work for this site",
         {
             200: Reply("The work", contracts.SiteTicket),
-            204: Reply("There is none", headers={"Retry-After": "Seconds to wait"}),
+            204: Reply("The site has no work", headers={"Retry-After": "Seconds to wait"}),
         },
         ("not_a_site", *STORED),
         scopes=(),

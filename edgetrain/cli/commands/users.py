@@ -95,10 +95,8 @@ def reviewer(
 ) -> None:
     """Give a person the reviewer role, to review feedback in the web app. It takes effect at the next sign-in."""
     from edgetrain.contracts.feedback import REVIEWERS
-    from edgetrain.sdk.users import change_group
 
-    change_group(_sign_in(cloud, data_dir), name, REVIEWERS, wanted=not stop)
-    console.result(f"{name} {'is no longer' if stop else 'is'} a reviewer, from the next sign-in on.")
+    _change_role(_sign_in(cloud, data_dir), name, REVIEWERS, "a reviewer", wanted=not stop)
 
 
 @group.command()
@@ -111,10 +109,8 @@ def admin(
 ) -> None:
     """Give a person the administrator role, to start and stop runs in the web app. It takes effect at the next sign-in."""
     from edgetrain.contracts.run_input import ADMINS
-    from edgetrain.sdk.users import change_group
 
-    change_group(_sign_in(cloud, data_dir), name, ADMINS, wanted=not stop)
-    console.result(f"{name} {'is no longer' if stop else 'is'} an administrator, from the next sign-in on.")
+    _change_role(_sign_in(cloud, data_dir), name, ADMINS, "an administrator", wanted=not stop)
 
 
 @group.command()
@@ -127,10 +123,8 @@ def operator(
 ) -> None:
     """Give a person the operator role, to manage runs, models, devices and sites in the web app. It takes effect at the next sign-in."""
     from edgetrain.contracts.scopes import OPERATORS
-    from edgetrain.sdk.users import change_group
 
-    change_group(_sign_in(cloud, data_dir), name, OPERATORS, wanted=not stop)
-    console.result(f"{name} {'is no longer' if stop else 'is'} an operator, from the next sign-in on.")
+    _change_role(_sign_in(cloud, data_dir), name, OPERATORS, "an operator", wanted=not stop)
 
 
 @group.command("list")
@@ -206,3 +200,11 @@ def _read_password() -> str:
     if not password:
         raise UsageError("the first line of standard input is empty: expected the password")
     return password
+
+
+def _change_role(sign_in: "SignIn", name: str, members: str, role: str, *, wanted: bool) -> None:
+    """Add a person to the group `members`, or remove them, and print the result."""
+    from edgetrain.sdk.users import change_group
+
+    change_group(sign_in, name, members, wanted=wanted)
+    console.result(f"{name} {'is' if wanted else 'is no longer'} {role}, from the next sign-in on.")
