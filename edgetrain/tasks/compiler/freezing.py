@@ -18,7 +18,6 @@ from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.exporting import slow_because
 from edgetrain.tasks.compiler.half_precision import halved
 from edgetrain.tasks.compiler.losses import ENDINGS, keras_loss_of
-from edgetrain.tasks.compiler.lowering.ops import SCALE
 from edgetrain.tasks.compiler.lowering.rows import INPUT as MODEL_INPUT
 from edgetrain.tasks.compiler.lowering.rows import rows_of
 from edgetrain.tasks.compiler.variables import program_weights
@@ -132,12 +131,16 @@ def outputs_of(model: Any, spec: TaskSpec) -> Callable[[Tensor], dict[str, Tenso
 
 
 def _objects(answer: Tensor) -> dict[str, Tensor]:
-    """Move logits below their highest neighbour's under NO_CENTRE, by arithmetic only, which every runtime computes fast."""
+    """Replace logits below their highest neighbour's by NO_CENTRE.
+
+    A comparison needs no large numbers, so the graph can be quantised. Neighbours that become equal in int8 are both centres, and the
+    suppression of overlapping boxes keeps one of them.
+    """
     batch, height, width, channels = answer.shape
     classes = channels - BOX_NUMBERS
     logits = tf.slice(answer, [0, 0, 0, 0], [batch, height, width, classes])
     boxes = tf.slice(answer, [0, 0, 0, classes], [batch, height, width, BOX_NUMBERS])
     highest = tf.nn.max_pool2d(logits, 3, 1, "SAME")
-    centres = tf.maximum(logits + (logits - highest) * SCALE, NO_CENTRE)
+    centres = tf.where(logits < highest, NO_CENTRE, logits)
     cells = height * width
     return {BOXES: tf.reshape(boxes, [batch, cells, BOX_NUMBERS]), LOGITS: tf.reshape(centres, [batch, cells, classes])}

@@ -5,9 +5,10 @@ from functools import cache
 import numpy as np
 import pytest
 import skimage.data
+import tensorflow as tf
 
 from edgetrain import keys
-from edgetrain.detection.centres import detector_of, read_answer
+from edgetrain.detection.centres import NO_CENTRE, detector_of, read_answer
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import frozen_with
 from edgetrain.runtime import signatures
@@ -68,6 +69,26 @@ def test_a_detectors_answers_are_its_centres():
     for i, answer in enumerate(made.model(x).numpy()):
         for name, wanted in read_answer(answer).items():
             np.testing.assert_allclose(found[name][i], wanted, rtol=1e-4, atol=1e-4, err_msg=name)
+
+
+def test_a_detectors_frozen_graph_survives_the_usual_quantisation(tmp_path):
+    made = detector()
+    frozen = freeze(made.model, made.spec)
+    (tmp_path / "graph.pb").write_bytes(frozen.graph)
+    x = np.random.default_rng(4).standard_normal((20, *made.spec.x.shape)).astype(np.float32)
+    converter = tf.compat.v1.lite.TFLiteConverter.from_frozen_graph(
+        str(tmp_path / "graph.pb"), ["input"], ["boxes", "logits"]
+    )
+    converter.optimizations = [tf.lite.Optimize.DEFAULT]
+    converter.representative_dataset = lambda: ([example[None]] for example in x)
+    converter.target_spec.supported_ops = [tf.lite.OpsSet.TFLITE_BUILTINS_INT8]
+    found, wanted = (answers(program, x) for program in (converter.convert(), frozen.program))
+    is_centre, was_centre = (outputs["logits"] > NO_CENTRE / 2 for outputs in (found, wanted))
+    assert is_centre[was_centre].mean() > 0.9
+    assert is_centre[~was_centre].mean() < 0.1
+    both = is_centre & was_centre
+    np.testing.assert_allclose(found["logits"][both], wanted["logits"][both], atol=0.3)
+    np.testing.assert_allclose(found["boxes"], wanted["boxes"], atol=0.3)
 
 
 @cache
