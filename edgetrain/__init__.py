@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.sites.owner import Site, new_site, open_site
     from edgetrain.tasks import backbones
     from edgetrain.tasks.base import Examples, Task
+    from edgetrain.tasks.builtin.large_photographs import LargePhotographDetection
     from edgetrain.tasks.builtin.photographs import PhotographDetection
     from edgetrain.tasks.registry import get_task
 
@@ -40,6 +41,7 @@ __all__ = [
     "DataOptions",
     "Deployment",
     "Examples",
+    "LargePhotographDetection",
     "LocalDetector",
     "PhotographDetection",
     "Predictions",
@@ -92,6 +94,7 @@ _MODULES: Final = {
     "generate_scene": "sdk.detection.public",
     "Task": "tasks.base",
     "Examples": "tasks.base",
+    "LargePhotographDetection": "tasks.builtin.large_photographs",
     "PhotographDetection": "tasks.builtin.photographs",
     "ClientSettings": "contracts",
     "TensorSpec": "contracts",

@@ -54,15 +54,17 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
     return model
 
 
-def mobilenet(side: int = 320) -> "keras.Model":
+def mobilenet(side: int = 320, *, tuned: bool = False) -> "keras.Model":
     """Return a frozen MobileNetV2 from pictures [side, side, 3], with pixels from 0 to 255, to three feature maps.
 
     Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the pretrained detector
     `objects` (Apache-2.0); versions of a model that contains this network get its notice as their `LICENSE`.
+
+    With `tuned=True`, its last seven blocks learn. They need a learning rate of about 0.0002.
 
     Raises:
         PackageMissing: the pretrained detector is not installed.
     """
     from edgetrain.tasks.mobilenet import network
 
-    return network(side)
+    return network(side, tuned=tuned)

@@ -1,4 +1,4 @@
-"""The MobileNetV2 inside the pretrained detector `objects`, as a frozen Keras model. Importing this module imports TensorFlow.
+"""The MobileNetV2 inside the pretrained detector `objects`, as a Keras model. Importing this module imports TensorFlow.
 
 The detector's file has its batch normalisation folded into the convolutions, so the network has only convolutions and sums.
 """
@@ -17,6 +17,8 @@ from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 
 #: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
 OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
+#: The last layer that stays frozen if the network is tuned. The later ones have most of the weights, and less than half of the work.
+LAST_FROZEN: Final = 35
 ACTIVATIONS: Final = {schema.ActivationFunctionType.NONE: None, schema.ActivationFunctionType.RELU6: "relu6"}
 NOTICE: Final = (
     "This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n"
@@ -25,7 +27,7 @@ NOTICE: Final = (
 Float32 = npt.NDArray[np.float32]
 
 
-def network(side: int) -> Any:
+def network(side: int, *, tuned: bool = False) -> Any:
     """Return the model of `edgetrain.tasks.backbones.mobilenet`.
 
     Raises:
@@ -41,7 +43,9 @@ def network(side: int) -> Any:
     ]
     fine, middle, deeper, coarse = maps
     model = Model(picture, [fine, layers.Concatenate(name="middle")([middle, deeper]), coarse], name="backbone")
-    model.trainable = False
+    model.trainable = tuned
+    for number in range(LAST_FROZEN + 1):
+        model.get_layer(f"layer{number}").trainable = False
     model.licence = NOTICE.encode() + files[keys.LICENSE_FILE]
     return model
 

@@ -8,6 +8,7 @@ from edgetrain.contracts import ClientSettings, LossName, RunDefaults, Schedule,
 from edgetrain.tasks import backbones
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import SMALL, Detection, answer_layer
+from edgetrain.tasks.builtin.large_photographs import LARGE, LargePhotographDetection
 
 if TYPE_CHECKING:
     import keras
@@ -99,4 +100,12 @@ class _BuiltInPhotographs(_BothModels, PhotographDetection):
     """The task `detection` with the pretrained backbone."""
 
 
-_CLASSES: Final[Mapping[str, type[Detection]]] = {SMALL: BuiltInDetection, PRETRAINED: _BuiltInPhotographs}
+class _BuiltInLarge(_BothModels, LargePhotographDetection):
+    """The task `detection` with the large network."""
+
+
+_CLASSES: Final[Mapping[str, type[Detection]]] = {
+    SMALL: BuiltInDetection,
+    PRETRAINED: _BuiltInPhotographs,
+    LARGE: _BuiltInLarge,
+}
