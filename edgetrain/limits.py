@@ -60,6 +60,8 @@ PART_BYTES: Final = 16 * MIB
 KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 JOB_FEATURES_BYTES: Final = 1024 * 1024 * MIB  # a training job may use its disk
+# A training job's pictures together with their fixed views, whose features it caches (training_jobs.batches).
+FIXED_VIEWS_BYTES: Final = 1024 * MIB
 
 # A function cannot load a training program with less memory.
 LEAST_MODEL_FUNCTION_MB: Final = 256

@@ -73,9 +73,11 @@ def fit(
     If the backbone is tuned and there is no `base`, a training with the frozen backbone comes first.
 
     Raises:
-        TrainingJobInvalid: `base` does not fit this model, there is no backbone to tune, or no epoch ended in time.
+        TrainingJobInvalid: `base` does not fit this model, a setting does not apply to it, or no epoch ended in time.
         ModelDiverged: the loss is not finite.
     """
+    if wanted.views and task.kind != "detection":
+        raise TrainingJobInvalid(f"views is true: expected false for task {task.name!r}, which is not a detector")
     if wanted.tune_backbone:
         _check_tunable(task, name)
     if wanted.tune_backbone and not base:  # the gradients of an untrained head would spoil the pretrained layers

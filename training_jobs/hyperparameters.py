@@ -33,6 +33,8 @@ class Hyperparameters(BaseModel):
     learning_rate: float = Field(default=0.002, gt=0, le=10)
     #: Whether to train on horizontally flipped pictures too. Not suitable for text and digits.
     mirror: bool = False
+    #: Whether a detector gets a new, strongly changed view of each picture in each epoch (`edgetrain.detection.views`).
+    views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
     #: Whether the model's frozen layers learn too, at a lower rate (`edgetrain.tasks.tuning`).
     tune_backbone: bool = False
     #: Fraction of the training examples that is used for validation, unless there is a channel `validation`.

@@ -2,7 +2,8 @@
 
 import math
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Final
 
 import numpy as np
@@ -11,6 +12,7 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec
 from edgetrain.detection.centres import with_mirrored
+from edgetrain.detection.views import GENTLE, STRONG, Views, stacked
 from edgetrain.errors import TrainingJobInvalid
 from edgetrain.runtime.features import Features, Seen
 from edgetrain.runtime.metrics.evaluation import scores_of
@@ -23,6 +25,10 @@ from training_jobs.hyperparameters import Hyperparameters
 WARM_UP_STEPS: Final = 100
 #: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
 LOSSES_AT_ONCE: Final = 128
+#: The last epochs have no mosaics, so that training ends on pictures like those that the model will see: one in this many.
+PLAIN_EPOCHS: Final = 10
+#: Processors for each thread of the frozen layers. LiteRT's idle threads spin, and would take their time from the steps.
+PROCESSORS_PER_THREAD: Final = 4
 
 Array = npt.NDArray[Any]
 
@@ -30,7 +36,7 @@ Array = npt.NDArray[Any]
 class Learner:
     """The model with its optimiser, and the training examples `x` and `y`, of which an epoch has these `rows`.
 
-    If the model begins with frozen layers, their output is computed once, and only the rest of the model is called in a step.
+    If the model begins with frozen layers, only the rest of it is called in a step. Without `views` their output is computed once.
     """
 
     def __init__(
@@ -88,10 +94,12 @@ class Learner:
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()
         self._weights = self.weights_of(y, sample_weight)
-        front = None if halves is None else _interpreter(halves.front, self.spec)
-        self._trained, self._measured = (Features(front, self.spec, limits.JOB_FEATURES_BYTES) for _ in range(2))
-        #: The features and the labels of all views of the training examples.
-        self._views: tuple[Seen, Array] | None = None
+        # One picture is enough work for a call, and fills a batch of any size without a remainder.
+        called = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
+        front = None if halves is None else _interpreter(halves.front, called)
+        self._trained, self._measured = (Features(front, called, limits.JOB_FEATURES_BYTES) for _ in range(2))
+        #: The features and the labels of all fixed views of the training examples.
+        self._fixed: tuple[Seen, Array] | None = None
 
     def begin_with(self, base: Mapping[str, Array]) -> None:
         """Load the weights of another training."""
@@ -114,21 +122,46 @@ class Learner:
 
     def epoch(self, number: int) -> float:
         """Train on all examples once; return the mean loss."""
-        from training_jobs.batches import batches_of_epoch, batches_of_features, with_views
+        with self._batches(number) as batches:
+            return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
-        wanted, is_detector = self._wanted, self.spec.kind == "detection"
-        epoch, mirror = (self._rows, self._size, wanted.seed, number), wanted.mirror and is_detector
+    def _batches(self, epoch: int) -> AbstractContextManager[Any]:
+        from training_jobs.batches import computed, gathered, order_of
+
+        rng = np.random.default_rng([self._wanted.seed, epoch])
+        order, weights = order_of(self._rows, self._size, rng), [] if self._weights is None else [self._weights]
+        if self.spec.kind == "detection" and (self._wanted.views or self.spec.features is None):
+            return computed(len(order), self._new_views(order, epoch))
         if self.spec.features is None:
-            batches = batches_of_epoch(
-                self._x, self._y, *epoch, pictures=is_detector, mirror=mirror, weights=self._weights
-            )
-        else:
-            if self._views is None:
-                x, y = with_views(self._x, self._y, wanted.seed) if is_detector else (self._x, self._y)
-                self._views = self._trained.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
-            seen, labels = self._views
-            batches = batches_of_features(seen, labels, self.spec.seen.shape, len(self._y), *epoch, self._weights)
-        return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
+            return nullcontext(gathered(order, self._x, self._y, *weights))
+        seen, labels = self._fixed_views()
+        order = order + len(self._y) * rng.integers(len(labels) // len(self._y), size=order.shape)
+        return computed(len(order), lambda at: (seen(order[at]), *(each[order[at]] for each in (labels, *weights))))
+
+    def _new_views(self, order: Array, epoch: int) -> Callable[[int], tuple[Array, Array]]:
+        """Return a function that computes a batch of `order` from new views. Mosaics never show a validation picture."""
+        wanted = self._wanted
+        has_mosaics = wanted.views and epoch < wanted.epochs - wanted.epochs // PLAIN_EPOCHS
+        strength, partners = STRONG if wanted.views else GENTLE, self._rows if has_mosaics else ()
+        views = Views(self._x, self._y, strength, wanted.mirror, partners)
+
+        def batch_of(number: int) -> tuple[Array, Array]:
+            rng = np.random.default_rng([wanted.seed, epoch, 1 + number])
+            pictures, objects = stacked([views.of(row, rng) for row in order[number]])
+            return self._trained.uncached(pictures), objects
+
+        return batch_of
+
+    def _fixed_views(self) -> tuple[Seen, Array]:
+        """Return the cached features and the labels of one view of all examples after the other."""
+        from training_jobs.batches import with_views
+
+        if self._fixed is None:
+            is_detector = self.spec.kind == "detection"
+            x, y = with_views(self._x, self._y, self._wanted.seed) if is_detector else (self._x, self._y)
+            mirror = self._wanted.mirror and is_detector
+            self._fixed = self._trained.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
+        return self._fixed
 
     def weights_of(self, y: Array, sample_weight: Array | None) -> Array | None:
         """Return the weight of each label in the loss, or None if the task has no weights."""
@@ -210,7 +243,8 @@ def _interpreter(front: Any, spec: TaskSpec) -> Any:
 
     from edgetrain.tasks.compiler.exporting import export_front
 
-    return Interpreter(model_content=export_front(front, spec), num_threads=os.cpu_count())
+    threads = max(1, (os.cpu_count() or 1) // PROCESSORS_PER_THREAD)
+    return Interpreter(model_content=export_front(front, spec), num_threads=threads)
 
 
 def gpus() -> list[str]:

@@ -47,6 +47,7 @@ def train_locally(
     epochs: int | None = None,
     learning_rate: float | None = None,
     mirror: bool | None = None,
+    views: bool | None = None,
     tune_backbone: bool | None = None,
     seed: int | None = None,
     progress: Callable[[str], None],
@@ -71,6 +72,7 @@ def train_locally(
         "epochs": epochs,
         "learning_rate": learning_rate,
         "mirror": mirror,
+        "views": views,
         "tune_backbone": tune_backbone,
         "seed": seed,
     }

@@ -116,13 +116,16 @@ def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> 
     """Return what the program of these data determines. A task of the training image needs no program.
 
     Raises:
-        InvalidRunInput: the input names another model than that for which a detector's pictures were scaled.
+        InvalidRunInput: the input names another model than that for which a detector's pictures were scaled, or has
+            views for another kind of task.
     """
     try:
         program, spec = read_program(stores.models, index)
     except (TaskNotBuilt, TaskChanged):
         return _OfProgram()
     is_detector = spec.kind == "detection"
+    if given.views and not is_detector:
+        raise InvalidRunInput(f"views is true: expected false for task {given.task!r}, which is not a detector")
     if is_detector and given.model not in (None, spec.model):
         raise InvalidRunInput(
             f"model is {given.model!r}: expected {spec.model!r}, for which the pictures were imported, or import them again with "
@@ -140,6 +143,7 @@ def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) ->
     settings |= {"seed": run_input.seed, "max_seconds": run_input.max_seconds}
     optional = {"model": run_input.model or record.model, "tune_backbone": run_input.tune_backbone}
     settings |= {name: value for name, value in optional.items() if value}
+    settings |= {} if run_input.views is None else {"views": run_input.views}
     output = {"S3OutputPath": f"s3://{buckets['models']}/{keys.job_output(record.training_id)}"}
     if platform.key_arn is not None:  # SageMaker ignores the bucket's default key, so checkpoints need it here too
         output["KmsKeyId"] = platform.key_arn

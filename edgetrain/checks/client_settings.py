@@ -21,8 +21,11 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         StrategyInvalid: the user's strategy cannot be used.
     """
     client = merged_settings(run_input, spec.client)
-    if client.mirror and spec.kind != "detection":
-        raise InvalidRunInput(f"client.mirror is true: expected false for task {spec.task!r}, which is not a detector")
+    for name in ("mirror", "views"):
+        if getattr(client, name) and spec.kind != "detection":
+            raise InvalidRunInput(
+                f"client.{name} is true: expected false for task {spec.task!r}, which is not a detector"
+            )
     if run_input.client.shared_moments and client.optimizer != "adam":
         raise InvalidRunInput(f"client.shared_moments is true: expected client.optimizer adam, not {client.optimizer}")
     if client.unusable is not None:

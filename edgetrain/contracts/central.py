@@ -80,6 +80,11 @@ class TrainingInput(Contract):
         description="Stop after this many epochs without a better validation loss. 0: train all epochs, and keep the last.",
     )
     mirror: bool = Field(default=False, description="Also train on horizontally flipped pictures.")
+    views: bool | None = Field(
+        default=None,
+        exclude_if=lambda wanted: wanted is None,
+        description="For detectors: train on a new random view of each picture in each epoch (default: as the model says).",
+    )
     tune_backbone: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,

@@ -175,6 +175,7 @@ class ClientOverrides(OptimizerSettings):
     proximal_mu: float | None = Field(default=None, ge=0, le=100)
     clip_norm: float | None = Field(default=None, gt=0, le=1e9)
     mirror: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
+    views: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
     shared_moments: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
 
     @model_validator(mode="after")

@@ -141,6 +141,11 @@ class ClientSettings(OptimizerSettings):
         exclude_if=lambda wanted: not wanted,
         description="For detectors: flip half of the pictures horizontally.",
     )
+    views: bool = Field(
+        default=False,
+        exclude_if=lambda wanted: not wanted,
+        description="For detectors: train on a new random view of each picture in each epoch.",
+    )
     shared_moments: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
@@ -239,6 +244,7 @@ class TrainingDefaults(Contract):
     learning_rate: float = Field(gt=0, le=10)
     patience: int = Field(ge=0, le=10_000)
     mirror: bool = False
+    views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
 
     def fill(self, settings: Settings) -> Settings:
         """Return a training's input or hyperparameters with these values in the fields that were not given."""

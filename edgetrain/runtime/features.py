@@ -46,6 +46,18 @@ class Features:
         self._stored = set[int]()
         self._open()
 
+    @property
+    def at_once(self) -> int:
+        """Return for how many examples one call of the frozen layers computes features."""
+        return self._spec.program_batch
+
+    def uncached(self, x: Array) -> Array:
+        """Return the inputs of steps for examples that will not be seen again."""
+        if self._spec.features is None:
+            return x
+        parts = np.split(np.arange(len(x)), range(self.at_once, len(x), self.at_once))
+        return np.concatenate([self._computed(x, rows) for rows in parts])
+
     def of(self, x: Array, *, mirrored: bool = False) -> Seen:
         """Return the inputs of steps for x [examples, ...], valid until the next call. `mirrored`: flipped pictures are needed, too."""
         if self._spec.features is None:
@@ -71,16 +83,18 @@ class Features:
         return self._places[key]
 
     def _read(self, x: Array, places: Rows, rows: Rows) -> Float32:
-        features, missing = np.empty((len(rows), *self._spec.seen.shape), np.float32), []
-        for number, place in enumerate(places[rows].tolist()):
+        features = np.empty((len(rows), *self._spec.seen.shape), np.float32)
+        missing: dict[int, list[int]] = {}  # a row -> its numbers among `rows`
+        for number, (row, place) in enumerate(zip(rows.tolist(), places[rows].tolist(), strict=True)):
             if place in self._stored:
                 self._file.seek(place * self._row_bytes)
                 self._file.readinto(features[number : number + 1].data.cast("B"))
             else:
-                missing.append(number)
-        for first in range(0, len(missing), self._spec.program_batch):
-            some = missing[first : first + self._spec.program_batch]
-            features[some] = self._fresh(x, places, rows[some])
+                missing.setdefault(row, []).append(number)
+        waiting = iter(missing)
+        while some := list(islice(waiting, self.at_once)):
+            for row, fresh in zip(some, self._fresh(x, places, np.array(some)), strict=True):
+                features[missing[row]] = fresh
         return features
 
     def _fresh(self, x: Array, places: Rows, rows: Rows) -> Float32:

@@ -4,6 +4,7 @@ import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import tee
 from typing import Any, Final
 
 import numpy as np
@@ -11,11 +12,12 @@ import numpy.typing as npt
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.detection.centres import with_mirrored
+from edgetrain.detection.views import STRONG, Views
 from edgetrain.errors import DataInvalid, TrainingFailed
 from edgetrain.federated.privacy.example_settings import uncovered
 from edgetrain.runtime import signatures
 from edgetrain.runtime.engines import Engine, EngineName, native_engine
-from edgetrain.runtime.features import Features, Seen
+from edgetrain.runtime.features import Features
 from edgetrain.runtime.frozen_model import known_causes
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.litert_engine import LiteRTEngine
@@ -24,10 +26,13 @@ from edgetrain.runtime.metrics.custom_metrics import own_metrics
 from edgetrain.runtime.optimizers import Optimizer, optimizer_of
 from edgetrain.runtime.private_steps import NoisyGradients, secret_draws
 from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches
+from edgetrain.runtime.viewed import Viewed
 from edgetrain.runtime.weighting import Weighting, weighting_of
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
+#: Batches, each with its learning rate.
+Planned = Iterable[tuple[Rows, float]]
 #: Batches whose features are in memory at once during inference.
 INFERRED_AT_ONCE: Final = 8
 
@@ -114,7 +119,7 @@ class TrainingProgram:
         x: Float32,
         y: Mapping[str, Array],
         settings: ClientSettings,
-        planned: Iterable[tuple[Rows, float]],
+        planned: Planned,
         *,
         optimizer: Optimizer | None = None,
         correction: Correction | None = None,
@@ -125,7 +130,7 @@ class TrainingProgram:
         """Train as `train` does, on planned batches with their own learning rates; of `settings` only those that change a step are used.
 
         To continue an earlier training, pass its `optimizer` (`optimizer_for`); otherwise a new one is used. `draws`
-        generates random numbers for layers such as Dropout, and chooses the pictures that are mirrored.
+        generates random numbers for layers such as Dropout, and chooses the views of pictures.
 
         Raises:
             DataInvalid, TrainingFailed: see `train`.
@@ -138,17 +143,14 @@ class TrainingProgram:
         self._set_weights(start)
         rule = self._rule(settings, optimizer or self.optimizer_for(settings), start, correction or Correction())
         self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
-        seen = self._features.of(x, mirrored=settings.mirror)
-        if settings.mirror:
-            y = {name: with_mirrored(objects) for name, objects in y.items()}
+        planned, examples_of = self._examples(x, y, settings, planned)
         total, examples, steps, stopped = 0.0, 0, 0, False
         with self._engine.following(rule):
-            for chosen, learning_rate in planned:
+            for rows, learning_rate in planned:
                 if deadline is not None and clock() >= deadline:
                     stopped = True
                     break
-                rows = chosen + len(x) * self._draws.integers(2, size=len(chosen)) if settings.mirror else chosen
-                batch, steps = _batch(seen, y, weigh, rows), steps + 1
+                batch, steps = _batch(examples_of, weigh, rows), steps + 1
                 if noisy is None:
                     loss = self._engine.step(batch, learning_rate, self._draws)
                     if not math.isfinite(loss):
@@ -216,6 +218,28 @@ class TrainingProgram:
         return own_metrics(runner, self.spec, labels, answers, counted)
 
     # --- one step -------------------------------------------------------------------------------------------
+
+    def _examples(
+        self, x: Array, y: Mapping[str, Array], settings: ClientSettings, planned: Planned
+    ) -> tuple[Planned, Callable[[Rows], Part]]:
+        """Return the planned batches as the settings change them, and a function that returns the examples for their rows."""
+        if settings.views:
+            (name, objects), (planned, ahead) = next(iter(y.items())), tee(planned)
+            # DP-SGD bounds the influence of one example, which in mosaics would change the gradients of others.
+            partners = range(len(x) if settings.example_privacy is None else 0)
+            views = Views(x, objects, STRONG, settings.mirror, partners)
+            viewed = Viewed(views, (rows for rows, _ in ahead), self._features, self._draws)
+
+            def next_views(rows: Rows) -> Part:
+                inputs, moved = viewed.take(len(rows))
+                return inputs, {name: moved}
+
+            return planned, next_views
+        seen = self._features.of(x, mirrored=settings.mirror)
+        if settings.mirror:
+            y = {name: with_mirrored(objects) for name, objects in y.items()}
+            planned = ((rows + len(x) * self._draws.integers(2, size=len(rows)), rate) for rows, rate in planned)
+        return planned, lambda rows: (seen(rows), _rows(y, rows))
 
     def _rule(
         self, settings: ClientSettings, optimizer: Optimizer | None, start: Sequence[Float32], correction: Correction
@@ -301,11 +325,12 @@ def _planned(x: Float32, settings: ClientSettings, rng: np.random.Generator) -> 
         yield rows, settings.learning_rate
 
 
-def _batch(seen: Seen, y: Mapping[str, Array], weigh: Callable[[Rows], Float32] | None, rows: Rows) -> Batch:
-    labels = _rows(y, rows) | ({} if weigh is None else {SAMPLE_WEIGHT: weigh(rows)})
+def _batch(examples_of: Callable[[Rows], Part], weigh: Callable[[Rows], Float32] | None, rows: Rows) -> Batch:
+    weights = {} if weigh is None else {SAMPLE_WEIGHT: weigh(rows)}
 
     def part(which: slice) -> Part:
-        return seen(rows[which]), _rows(labels, which)
+        x, labels = examples_of(rows[which])
+        return x, {**labels, **_rows(weights, which)}
 
     return Batch(len(rows), part)
 

@@ -48,7 +48,10 @@ class Correction:
 
 @dataclass(frozen=True)
 class Batch:
-    """The examples of a step. `part` returns some of them, so that a large batch is never in memory at once."""
+    """The examples of a step. `part` returns some of them, so that a large batch is never in memory at once.
+
+    An engine asks for each example once, in their order.
+    """
 
     size: int
     part: Callable[[slice], Part]

@@ -174,7 +174,9 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
     assert properties["Timeout"] <= limits.LAMBDA_TIMEOUT_SECONDS
     # The CDK orders layers. No file is in two of them.
     plain = WITH_ACCOUNTING if state == "ReservePrivacy" else PLAIN
-    assert sorted(map(text, properties["Layers"])) == (WITH_RUNTIME if runs_programs else plain)
+    assert sorted(map(text, properties["Layers"])) == (
+        sorted({*WITH_RUNTIME, *WITH_PICTURES}) if runs_programs else plain
+    )
     assert properties["Handler"] == "handler.handler"
     assert properties["Runtime"] == "python3.13"
     assert properties["Architectures"] == ["x86_64"]

@@ -54,7 +54,16 @@ def train(
         typer.Option(
             "--mirror/--no-mirror",
             help="Also train on horizontally flipped images; not for text or digits.",
-            show_default="only the model mobilenet",
+            show_default="only the mobilenet models",
+            rich_help_panel=HOW,
+        ),
+    ] = None,
+    views: Annotated[
+        bool | None,
+        typer.Option(
+            "--views/--no-views",
+            help="Train a detector on new random crops, colours and mosaics in each epoch; for varied scenes.",
+            show_default="only the model mobilenet-large",
             rich_help_panel=HOW,
         ),
     ] = None,
@@ -125,6 +134,7 @@ def train(
         "epochs": epochs,
         "learning_rate": learning_rate,
         "mirror": mirror,
+        "views": views,
         "tune_backbone": tune_backbone or None,
         "seed": seed,
     }

@@ -12,8 +12,8 @@ OWN: Final = {"training_id", "min_feedback"}
 #: Fields with an option of `edgetrain train`; the others are passed in the state machine's input.
 OPTIONS: Final = frozenset(
     {
-        *("task", "model", "epochs", "learning_rate", "seed", "mirror", "tune_backbone", "base_version", "margin"),
-        *("instance_type", "spot", "max_seconds"),
+        *("task", "model", "epochs", "learning_rate", "seed", "mirror", "views", "tune_backbone", "base_version"),
+        *("margin", "instance_type", "spot", "max_seconds"),
     }
 )
 #: Included even if they equal the defaults, which may change.

@@ -394,6 +394,7 @@ MASKS = Masks(keeper="A" * 87 + "=", nonce="ab" * 16, fewest=2, weighting="examp
         ({"update_format": "int8"}, "int8"),
         ({"settings": ClientSettings(optimizer="adam", shared_moments=True)}, "shared_moments"),
         ({"settings": ClientSettings(mirror=True)}, "mirror"),
+        ({"settings": ClientSettings(views=True)}, "views"),
         (
             {
                 "settings": ClientSettings(

@@ -435,11 +435,28 @@ def test_train_locally(edgetrain_, trainer, tmp_path):
 
 
 def test_train_locally_passes_on_data_and_settings(edgetrain_, trainer, tmp_path):
-    settings = ("--model", "centrenet", "--learning-rate", "0.01", "--no-mirror", "--seed", "3", "--tune-backbone")
+    settings = (
+        "--model",
+        "centrenet",
+        "--learning-rate",
+        "0.01",
+        "--no-mirror",
+        "--seed",
+        "3",
+        "--tune-backbone",
+        "--views",
+    )
     assert edgetrain_("train", "--task", "detection", "--local", "--generate", "20", *settings).code == 0
     (call,) = trainer
     assert call.pop("source").description()["seed"] == 3
-    assert call == {"model": "centrenet", "learning_rate": 0.01, "mirror": False, "seed": 3, "tune_backbone": True}
+    assert call == {
+        "model": "centrenet",
+        "learning_rate": 0.01,
+        "mirror": False,
+        "seed": 3,
+        "tune_backbone": True,
+        "views": True,
+    }
     assert "have no effect" in edgetrain_("train", "--task", "digits", "--local", "--clients", "3").stderr
     refused = edgetrain_("train", "--task", "digits", "--local", "--spot")
     assert refused.sentence == "--spot cannot be combined with --local"

@@ -93,6 +93,7 @@ def test_moments_are_refused_where_they_cannot_be_shared_and_a_tasks_default_doe
     [
         ({"shared_moments": True, "optimizer": "sgd"}, "expected client.optimizer adam, not sgd"),
         ({"mirror": True}, "task 'toy', which is not a detector"),
+        ({"views": True}, "client.views is true: expected false for task 'toy'"),
     ],
 )
 def test_a_setting_without_an_effect_is_refused(world, client, sentence):

@@ -114,6 +114,12 @@ def test_a_job_gets_the_models_defaults_and_the_validation_pictures(federation):
     assert job(federation, epochs=3, mirror=False) == request
 
 
+@pytest.mark.parametrize(("given", "sent"), [({}, None), ({"views": True}, "True"), ({"views": False}, "False")])
+def test_a_job_is_told_of_views_only_if_they_are_set(federation, given, sent):
+    imported(federation, Photographs())
+    assert job(federation, **given)["HyperParameters"].get("views") == sent
+
+
 def test_a_job_on_data_of_the_small_network_is_as_before(federation):
     imported(federation, Photographs(), "centrenet")
     wanted = {"model": "centrenet", "epochs": "40", "mirror": "False", "batch_size": "32", "patience": "8"}

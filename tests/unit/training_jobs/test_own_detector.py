@@ -7,6 +7,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
+from edgetrain.detection.views import Views
 from edgetrain.federated import weights
 from edgetrain.runtime.features import Features
 from edgetrain.sdk.data.options import DataOptions
@@ -15,6 +16,7 @@ from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.job_archive import job_archive
 from edgetrain.tasks.registry import get_task
+from tests.unit.runtime.test_viewed import Tiny, spied
 from tools.coins import write_set
 from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
@@ -104,6 +106,24 @@ def test_a_tuned_backbone_learns_slowly_and_fits_float16(own):
     stem.build((None, 32, 32, 3))
     assert 2e-4 < np.abs(learned["stem/kernel"] - stem.kernel.numpy()).max() < 0.005
     np.testing.assert_array_equal(learned["stem/kernel"], learned["stem/kernel"].astype(np.float16))
+
+
+def test_views_are_new_in_each_epoch_and_mosaics_end_early_and_show_only_training_rows(monkeypatch):
+    calls, rows = spied(monkeypatch, Views, "of"), np.array([0, 2, 3])
+    computed = spied(monkeypatch, Features, "_computed")
+    x, y = np.random.default_rng(0).integers(0, 256, (5, 32, 32, 3), np.uint8), np.full((5, 16, 6), -1, np.float32)
+    learner = Learner(Tiny(), "tiny", x, y, rows, Hyperparameters(task="tiny", epochs=20, batch_size=3, views=True))
+    for epoch in (17, 18, 17):
+        learner.epoch(epoch)
+    assert [list(views.partners) for views, _, _ in calls] == [[0, 2, 3]] * 3 + [[]] * 3 + [[0, 2, 3]] * 3
+    seen = [pictures[some].tobytes() for _, pictures, some in computed]
+    assert (len(set(seen)), seen[6:]) == (6, seen[:3])
+
+
+def test_only_a_detector_has_views(job):
+    job.configure(task="digits", model="mlp", views="True")
+    assert job.run() == 1
+    assert "views is true: expected false for task 'digits', which is not a detector" in job.failure
 
 
 def test_a_model_without_frozen_layers_has_nothing_to_tune(job):

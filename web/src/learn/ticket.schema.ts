@@ -225,6 +225,9 @@ export const TICKET = {
     "mirror": {
      "type": "boolean"
     },
+    "views": {
+     "type": "boolean"
+    },
     "shared_moments": {
      "type": "boolean"
     },

@@ -1,0 +1,71 @@
+"""A client's training on views, with a tiny detector whose first layer is frozen."""
+
+import numpy as np
+import pytest
+
+from edgetrain import keys
+from edgetrain.contracts import ClientSettings, ExamplePrivacy, TensorSpec
+from edgetrain.detection.views import Views
+from edgetrain.federated.weights import decode
+from edgetrain.runtime.features import Features
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.tasks.builtin.detection import answer_layer
+from edgetrain.tasks.builtin.photographs import PhotographDetection
+from edgetrain.tasks.compiler.building import build_program
+
+PRIVATE = {"steps": 3, "example_privacy": ExamplePrivacy(clip_norm=1, noise_multiplier=1, sampling_rate=1)}
+
+
+class Tiny(PhotographDetection):
+    name, labels, x = "tiny", ("spot",), TensorSpec(name="x", shape=(32, 32, 3))
+
+    def models(self):
+        from keras import Sequential, layers
+
+        stem = layers.Conv2D(4, 4, strides=4, trainable=False)
+        return {"tiny": lambda: Sequential([layers.Input(self.x.shape), layers.Rescaling(0.01), stem, answer_layer(1)])}
+
+
+@pytest.fixture(scope="module")
+def built():
+    return build_program(Tiny())
+
+
+def trained(built, engine=None, seed=0, **settings):
+    """Train on five pictures for four epochs."""
+    x, y = np.zeros((5, 32, 32, 3), np.uint8), np.full((5, 16, 6), -1, np.float32)
+    x[:, 8:20, 12:24], y[:, 0] = 200, (0, 12 / 32, 8 / 32, 24 / 32, 20 / 32, 0)
+    program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec, engine)
+    wanted = ClientSettings(**{"epochs": 4, "batch_size": 3, "learning_rate": 0.001, "views": True, **settings})
+    base = decode(built.files[keys.WEIGHTS_FILE])
+    return program.train(base, x, {"y": y}, wanted, np.random.default_rng(seed), deadline=None)
+
+
+def spied(monkeypatch, owner, name):
+    """Return the arguments of a method's calls from now on."""
+    calls, method = [], getattr(owner, name)
+    monkeypatch.setattr(owner, name, lambda *arguments: calls.append(arguments) or method(*arguments))
+    return calls
+
+
+@pytest.mark.parametrize(("settings", "views"), [({}, 20), ({"full_batch": True}, 5), (PRIVATE, 15)])
+def test_every_view_is_new_and_no_call_of_the_frozen_layers_is_wasted(built, monkeypatch, settings, views):
+    calls = spied(monkeypatch, Features, "_computed")
+    trained(built, "litert", **settings)
+    assert len(calls) == -(-views // built.spec.program_batch)
+    assert len({picture.tobytes() for _, x, rows in calls for picture in x[rows]}) == views
+    assert not calls[0][0]._places
+
+
+def test_the_seed_decides_the_views_in_every_engine(built):
+    first, again, other, in_litert = trained(built), trained(built), trained(built, seed=1), trained(built, "litert")
+    np.testing.assert_equal(first.weights, again.weights)
+    assert in_litert.loss == pytest.approx(first.loss, rel=1e-4)
+    assert other.loss != pytest.approx(first.loss, rel=1e-3)
+
+
+@pytest.mark.parametrize(("settings", "partners"), [({"mirror": True}, 5), (PRIVATE, 0)])
+def test_with_dp_sgd_a_view_shows_only_its_own_example(built, monkeypatch, settings, partners):
+    calls = spied(monkeypatch, Views, "of")
+    trained(built, **settings)
+    assert {(len(views.partners), views.mirror) for views, _, _ in calls} == {(partners, "mirror" in settings)}
