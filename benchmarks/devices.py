@@ -3,7 +3,7 @@
 import json
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from itertools import groupby
@@ -11,7 +11,10 @@ from pathlib import Path
 from typing import Final
 
 import edgetrain
+from edgetrain.cli.display.scores import listed
 from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection
+from edgetrain.sdk.reporter import Notes
+from edgetrain.sdk.runs.documents import RoundDocument
 
 TASK: Final = "detection"
 EDGETRAIN: Final = (sys.executable, "-m", "edgetrain.cli")
@@ -73,14 +76,22 @@ class Camera:
             process.wait()
 
 
-def train_on_devices(collection: PictureCollection, seed: int, folder: Path) -> Path:
+def round_printer(progress: Callable[[str], None]) -> Callable[[RoundDocument], None]:
+    """Return a function that passes a line about each finished round to `progress`."""
+    return lambda done: progress(f"round {done.round}: {listed(done.metrics)}")
+
+
+def train_on_devices(
+    collection: PictureCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
+) -> Path:
     """Give each client's training pictures to a device, federate with masks and default settings, and return the model's folder."""
     with ExitStack() as running:
         running.callback(edgetrain.down, folder / "cloud")
-        operator = edgetrain.up(folder / "cloud", stacks=["EdgetrainEdge"], progress=False)
-        operator.build(TASK, folder / "program", classes=collection.labels)
+        operator = edgetrain.up(folder / "cloud", stacks=["EdgetrainEdge"], progress=Notes(progress))
+        operator.build(TASK, folder / "program", model=model, classes=collection.labels)
         cameras = []
-        for name, own in groupby((one for one in collection if not one.held_out), lambda picture: picture.client):
+        training = (one for one in collection if not (one.held_out or one.validation))
+        for name, own in groupby(training, lambda picture: picture.client):
             cameras.append(camera := Camera(folder / name))
             camera.store(list(own), collection.labels)
             camera.enrol(operator)
@@ -89,6 +100,6 @@ def train_on_devices(collection: PictureCollection, seed: int, folder: Path) -> 
         )
         for camera in cameras:
             running.enter_context(camera.training(TASK))
-        run.wait()
+        run.wait(round_printer(progress))
         operator.models.download(TASK, folder / "model")
     return folder / "model"

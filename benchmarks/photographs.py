@@ -1,16 +1,20 @@
 """Measure the detector on real photographs, centrally and federated: `python -m benchmarks.photographs FOLDER`.
 
-FOLDER is a data set in COCO's, Pascal VOC's or YOLO's layout, or has such sets as its subfolders. Every training uses the default
-settings. Its `model.tflite` is scored by pycocotools on all boxes of the set's test split, in the pixels of the original pictures.
+FOLDER is a data set in COCO's, Pascal VOC's or YOLO's layout, or has such sets as its subfolders. Every training uses the model that
+the pictures choose, with its default settings. Its `model.tflite` is scored by pycocotools on all boxes of the set's test split, and of its
+validation split if it has one, in the pixels of the original pictures.
 """
 
 import argparse
 import contextlib
 import io
+import json
 import os
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
+from functools import cache
+from itertools import product
 from pathlib import Path
 from statistics import mean
 from typing import Any, Final
@@ -19,9 +23,10 @@ import numpy as np
 from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
-from benchmarks.devices import train_on_devices
-from benchmarks.tables import add_write_option, markdown, show
+from benchmarks.devices import round_printer, train_on_devices
+from benchmarks.tables import Cells, add_write_option, circumstances
 from edgetrain import keys
+from edgetrain.datasets.boxes.checks import objects_of
 from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.datasets.boxes.formats import COCO as COCO_FORMAT
 from edgetrain.datasets.boxes.formats import VOC, YOLO, formats_in
@@ -31,6 +36,7 @@ from edgetrain.datasets.boxes.yolo import YoloFolder
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.detection.baselines import constant_boxes
 from edgetrain.detection.detections import Detection
+from edgetrain.detection.model_choice import LARGE, PRETRAINED
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.detector import Detector
@@ -50,9 +56,11 @@ READERS: Final[Mapping[Any, Callable[[Path], PictureCollection]]] = {
     VOC: VocFolder,
     YOLO: YoloFolder,
 }
+CORNER: Final = "AP50 / AP (seeds averaged; processor time of a training)"
+#: The file with `Trained`, in the folder of a kept model.
+RECORD: Final = "trained.json"
 WAYS: Final = ("small", "central", "federated", "masked", "devices", "tuned")
 TITLES: Final = {
-    "constant": "a constant box",
     "small": "the small network, central",
     "central": "central",
     "federated": f"federated, {CAMERAS} unequal cameras",
@@ -64,11 +72,21 @@ TITLES: Final = {
 
 @dataclass(frozen=True)
 class Score:
-    """COCO's average precisions, and the processor seconds of the training."""
+    """COCO's average precisions."""
 
     ap50: float
     ap: float
-    seconds: float = 0.0
+
+    def __str__(self) -> str:
+        return f"{self.ap50:.3f} / {self.ap:.3f}"
+
+
+@dataclass(frozen=True)
+class Trained:
+    """The processor seconds of a training, and its date, commit and machine."""
+
+    seconds: float
+    circumstances: str
 
 
 class Cameras(PictureCollection):
@@ -105,43 +123,59 @@ class Cameras(PictureCollection):
         return iter(self._pictures)
 
 
-def main() -> None:
-    """Train every way on every set, and print the table."""
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Train every way on every set, and print the table. With `--write`, each cell is written as soon as it is measured."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("folder", type=Path)
+    parser.add_argument(
+        "--sets", nargs="+", metavar="NAME", help="the data sets to measure, by their folders' names (all)"
+    )
     parser.add_argument("--seeds", type=int, default=3, help="trainings of each way, whose scores are averaged (3)")
     parser.add_argument("--ways", nargs="+", choices=WAYS, default=WAYS, help="(all; tuned takes most of the time)")
-    parser.add_argument("--out", type=Path, help="an empty folder that keeps the models")
+    parser.add_argument("--model", choices=(PRETRAINED, LARGE), help="(the one that the pictures choose)")
+    parser.add_argument("--out", type=Path, help="a folder that keeps the models, as SET/WAY-SEED")
+    parser.add_argument(
+        "--reuse", action="store_true", help="score the models that --out has, and train only the others"
+    )
     add_write_option(parser, "docs/central.md")
-    options = parser.parse_args()
+    options = parser.parse_args(arguments)
+    if options.seeds < 1:
+        parser.error(f"--seeds is {options.seeds}: expected at least 1")
+    if options.reuse and options.out is None:
+        parser.error("--reuse needs the --out of an earlier call")
     sets, refusals = find_sets(options.folder)
     if not sets:
         missing = f"neither {options.folder} nor a folder in it has pictures with boxes and a test split"
         parser.error("\n".join([missing, *refusals]))
-    print(f"data sets: {', '.join(sets)}", flush=True)
-    columns = {}
+    if unknown := set(options.sets or ()) - sets.keys():
+        parser.error("\n".join([f"--sets has {min(unknown)}: expected some of {', '.join(sets)}", *refusals]))
+    sets = {name: sets[name] for name in options.sets or sets}
+    table = Cells(CORNER)
     with tempfile.TemporaryDirectory() as scratch:
+        out = options.out or Path(scratch)
+        for name, way, seed in product(sets, options.ways, range(options.seeds)):
+            if (kept := out / name / folder_name(way, options.model, seed)).exists() and not options.reuse:
+                parser.error(f"{kept} exists: add --reuse to score it again, or give another --out")
+        print(f"data sets: {', '.join(sets)}", flush=True)
         for name, collection in sets.items():
-            folder = (options.out or Path(scratch)) / name
-            columns[name] = dict(measure(Cameras(collection), options.ways, options.seeds, folder))
-    rows = ([TITLES[way], *(cell(column[way]) for column in columns.values())] for way in ("constant", *options.ways))
-    show(
-        markdown([f"AP50 / AP, mean of {options.seeds} (processor seconds)", *columns], rows),
-        "photographs",
-        options.write,
-    )
+            for row, cells, note in measure(collection, options.ways, options.model, options.seeds, out / name):
+                table.rows.setdefault(row, {}).update(cells)
+                table.notes |= {f"{name}, {row}": note} if note else {}
+                if options.write is not None:
+                    table.put_into(options.write, "photographs")
+    print(table)
 
 
 def find_sets(folder: Path) -> tuple[dict[str, PictureCollection], list[str]]:
-    """Return the data set in a folder or else those in its subfolders, by name, and why other folders could not be read.
+    """Return the data sets in a folder's subfolders or else the one in it, by name, and why other folders could not be read.
 
-    Only sets with their own test split count.
+    Only sets with their own training and test splits count.
     """
     refusals: list[str] = []
-    for candidates in ([folder], sorted(path for path in folder.glob("*") if path.is_dir())):
-        sets = {path.resolve().name: found for path in candidates if (found := _read(path, refusals)) is not None}
-        if sets:
-            break
+    subfolders = sorted(path for path in folder.glob("*") if path.is_dir())
+    sets = {path.name: found for path in subfolders if (found := _read(path, refusals)) is not None}
+    if not sets and (whole := _read(folder, refusals)) is not None:
+        sets = {folder.resolve().name: whole}
     return sets, refusals
 
 
@@ -152,45 +186,90 @@ def _read(folder: Path, refusals: list[str]) -> PictureCollection | None:
     except DataFileInvalid as error:
         refusals.append(str(error))
         return None
-    return collection if collection is not None and any(picture.held_out for picture in collection) else None
+    return (
+        collection if collection is not None and {picture.held_out for picture in collection} == {True, False} else None
+    )
 
 
 def measure(
-    collection: PictureCollection, ways: Sequence[str], seeds: int, folder: Path
-) -> Iterator[tuple[str, list[Score]]]:
-    """Yield the scores of the constant box, and those of each way with each seed."""
-    tests = [picture for picture in collection if picture.held_out]
-    source = PictureSource(TASK, collection, HoldOut())
-    source.fit(TASK)
-    objects = np.concatenate([part.y for part in source if part.held_out])
-    yield "constant", [score(tests, constant_boxes(objects), len(collection.labels))]
+    collection: PictureCollection, ways: Sequence[str], named: str | None, seeds: int, folder: Path
+) -> Iterator[tuple[str, dict[str, str], str]]:
+    """Yield rows of the table with their cells for this set, and when they were measured: the model, the constant box, each way."""
+    splits = {folder.name: [picture for picture in collection if picture.held_out]}
+    if collection.has_validation:
+        validation = [picture for picture in collection if picture.validation]
+        splits = {f"{folder.name}, validation": validation, f"{folder.name}, test": splits[folder.name]}
+    source, classes = PictureSource(TASK, collection, HoldOut()), len(collection.labels)
+    task = source.fit(TASK, named)
+    model = next(iter(task.models()))
+    if named is None:
+        print(f"{folder.name}: {source.model_reason}", flush=True)
+        yield "the model that the pictures choose", dict.fromkeys(splits, f"`{model}`"), ""
+    constant = {}
+    for column, pictures in splits.items():
+        objects = np.stack([objects_of(one.boxes, one.width, one.height, task.y[0].shape[0]) for one in pictures])
+        constant[column] = str(score(pictures, constant_boxes(objects), classes))
+    yield "a constant box", constant, ""
+    cameras = cache(lambda: Cameras(collection))
     for way in ways:
-        scores = []
+        scores, records = {column: list[Score]() for column in splits}, list[Trained]()
         for seed in range(seeds):
-            began = processor_seconds()
-            model = train(way, collection, seed, folder / f"{way}-{seed}")
-            seconds, detector = processor_seconds() - began, Detector(model)
-            found = [detector.detect(read_picture(picture.read()).rgb, min_score=0.01) for picture in tests]
-            scores.append(replace(score(tests, found, len(collection.labels)), seconds=seconds))
-            size = (model / keys.MODEL_FILE).stat().st_size / 1e6
-            print(
-                f"{folder.name}, {way}, seed {seed}: {cell(scores[-1:])}; {size:.1f} MB, threshold {detector.spec.min_score}",
-                flush=True,
-            )
-        yield way, scores
+            kept = folder / folder_name(way, named, seed)
+            if not kept.exists():
+                train_and_keep(way, cameras(), model, seed, kept)
+            records.append(Trained(**json.loads((kept / RECORD).read_text())))
+            detector, size = Detector(kept), (kept / keys.MODEL_FILE).stat().st_size / 1e6
+            for column, pictures in splits.items():
+                found = [detector.detect(read_picture(picture.read()).rgb, min_score=0.01) for picture in pictures]
+                scores[column].append(score(pictures, found, classes))
+                facts = f"{records[-1].seconds:.0f} s, {size:.1f} MB, threshold {detector.spec.min_score}"
+                print(f"{column}, {way}, seed {seed}: {scores[column][-1]}; {facts}", flush=True)
+        seconds = mean(record.seconds for record in records)
+        row = TITLES[way] + (f", `--model {named}`" if named and way != "small" else "")
+        yield row, {column: cell(own, seconds) for column, own in scores.items()}, records[-1].circumstances
 
 
-def train(way: str, collection: PictureCollection, seed: int, folder: Path) -> Path:
-    """Train with the default settings, and return the folder with the model."""
+def folder_name(way: str, named: str | None, seed: int) -> str:
+    """Return the name of the folder that keeps a training's model."""
+    return "-".join([way, *([named] if named else []), str(seed)])
+
+
+def train_and_keep(way: str, collection: PictureCollection, model: str, seed: int, kept: Path) -> None:
+    """Train, and make the folder `kept` with only the model's files and `RECORD`: the updates of a run take gigabytes."""
+    kept.parent.mkdir(parents=True, exist_ok=True)
+
+    def progress(line: str) -> None:
+        print(f"  {kept.parent.name}/{kept.name}: {line}", flush=True)
+
+    with tempfile.TemporaryDirectory(dir=kept.parent) as scratch:
+        began, when = processor_seconds(), circumstances()
+        trained = train(way, collection, model, seed, Path(scratch), progress)
+        (trained / RECORD).write_text(json.dumps(asdict(Trained(processor_seconds() - began, when))))
+        trained.rename(kept)
+
+
+def train(
+    way: str, collection: PictureCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
+) -> Path:
+    """Train with the model's default settings, and return the folder with its files."""
     if way == "devices":
-        return train_on_devices(collection, seed, folder)
+        return train_on_devices(collection, model, seed, folder, progress)
     source = PictureSource(TASK, collection, HoldOut(seed=seed))
     if way in {"federated", "masked"}:
-        published = simulate(TASK, data=source, seed=seed, folder=folder, secure_aggregation=way == "masked").run.model
-        return (folder / "models" / str(published.key)).parent
-    model, tune = SMALL if way == "small" else None, way == "tuned" or None
+        result = simulate(
+            TASK,
+            data=source,
+            model=model,
+            seed=seed,
+            folder=folder,
+            secure_aggregation=way == "masked",
+            say=progress,
+            on_round=round_printer(progress),
+        )
+        return (folder / "models" / str(result.run.model.key)).parent
+    model, tune = SMALL if way == "small" else model, way == "tuned" or None
     return train_locally(
-        TASK.name, folder, source=source, model=model, tune_backbone=tune, seed=seed, progress=lambda _: None
+        TASK.name, folder, source=source, model=model, tune_backbone=tune, seed=seed, progress=progress
     ).folder
 
 
@@ -227,10 +306,10 @@ def score(pictures: Sequence[AnnotatedPicture], found: Sequence[Sequence[Detecti
     return Score(float(tool.stats[1]), float(tool.stats[0]))
 
 
-def cell(scores: Sequence[Score]) -> str:
-    """Format the mean of scores."""
-    ap50, ap, seconds = (mean(getattr(one, name) for one in scores) for name in ("ap50", "ap", "seconds"))
-    return f"{ap50:.3f} / {ap:.3f}" + (f" ({seconds:.0f})" if seconds else "")
+def cell(scores: Sequence[Score], seconds: float) -> str:
+    """Format the mean of scores, with their number and the processor seconds of one training."""
+    average = Score(mean(one.ap50 for one in scores), mean(one.ap for one in scores))
+    return f"{average} ({len(scores)}; {seconds:,.0f} s)"
 
 
 def processor_seconds() -> float:

@@ -5,6 +5,7 @@ import os
 import platform
 import subprocess
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
@@ -44,12 +45,38 @@ def show(table: str, name: str, page: Path | None) -> None:
     """Print a table, and put it into the page with the date, the commit and the machine."""
     print(table, end="\n\n")
     if page is not None:
-        machine = f"{os.cpu_count()} cores ({platform.machine()}), load {os.getloadavg()[1]:.1f}"
-        pages.put(
-            page,
-            f"{table.strip()}\n\nMeasured on {datetime.now(UTC):%Y-%m-%d} at commit `{_commit()}`, on {machine}.",
-            name,
-        )
+        pages.put(page, f"{table.strip()}\n\nMeasured {circumstances()}.", name)
+
+
+def circumstances() -> str:
+    """Return the date, the commit and the machine, as the end of a sentence."""
+    machine = f"{os.cpu_count()} cores ({platform.machine()}), load {os.getloadavg()[1]:.1f}"
+    return f"on {datetime.now(UTC):%Y-%m-%d} at commit `{_commit()}`, on {machine}"
+
+
+@dataclass
+class Cells:
+    """A table whose cells are measured at different times. `notes` are the lines below it, each about the subject that it begins with."""
+
+    corner: str
+    rows: dict[str, dict[str, str]] = field(default_factory=dict)
+    notes: dict[str, str] = field(default_factory=dict)
+
+    def __str__(self) -> str:
+        columns = [*dict.fromkeys(column for cells in self.rows.values() for column in cells)]
+        rows = ([name, *(cells.get(column, "") for column in columns)] for name, cells in self.rows.items())
+        notes = "\n".join(f"- {subject}: {note}" for subject, note in self.notes.items())
+        return f"{markdown([self.corner, *columns], rows)}\n\n{notes}".strip()
+
+    def put_into(self, page: Path, name: str) -> None:
+        """Write these cells and notes into the page's table, and keep its others."""
+        lines = pages.standing(page, name).splitlines()
+        table = [[cell.strip() for cell in line.strip()[1:-1].split("|")] for line in lines if line.startswith("|")]
+        rows = {row[0]: dict(zip(table[0][1:], row[1:], strict=True)) for row in table[2:]}
+        for row, cells in self.rows.items():
+            rows[row] = rows.get(row, {}) | cells
+        notes = dict(line.removeprefix("- ").split(": ", 1) for line in lines if line.startswith("- "))
+        pages.put(page, str(Cells(self.corner, rows, notes | self.notes)), name)
 
 
 def _commit() -> str:

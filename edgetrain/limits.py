@@ -78,6 +78,8 @@ CLIENT_PICTURES_BYTES: Final = 600 * MIB
 MEASURED_PICTURES_BYTES: Final = 300 * MIB
 #: The fraction of training pictures that are set aside for validation, for a detector of photographs.
 VALIDATION_SHARE: Final = 0.1
+#: The fewest epochs of a central training whose default follows from the number of examples.
+LEAST_EPOCHS: Final = 4
 
 # Amazon API Gateway (HTTP APIs) and SageMaker.
 HTTP_API_PAYLOAD_BYTES: Final = 10 * MIB

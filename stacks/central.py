@@ -73,7 +73,7 @@ STATES: Final[dict[str, StateSpec]] = {
                 reads=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, PICTURES, FEEDBACK),
                 writes=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, PICTURES),
             ),
-            models=Objects(reads=(WEIGHTS, *PROGRAMS, TASKS)),
+            models=Objects(reads=(WEIGHTS, f"models/*/{keys.SPEC_FILE}", *PROGRAMS, TASKS)),
             runs=Objects(reads=(TRAINING,), writes=(TRAINING,)),
             state_table=(READS_BUDGETS, Rows(actions=("Query",), partitions=(keys.dynamo_feedback("*"),))),
         ),

@@ -64,7 +64,10 @@ def train_locally(
     """
     chosen = get_task(task)
     chosen_model(chosen, model)
-    chosen = chosen if source is None else source.fit(chosen, model)
+    if source is not None:
+        chosen = source.fit(chosen, model)
+        if source.model_reason:
+            progress(source.model_reason)
     folders = JobFolders(folder.resolve())
     file = file_of(task)
     named = task if file is None else str(file.resolve())

@@ -13,7 +13,8 @@ import tempfile
 import traceback
 from pathlib import Path
 
-from edgetrain.contracts import TrainedModel
+from edgetrain import limits
+from edgetrain.contracts import TrainedModel, TrainingDefaults
 from edgetrain.errors import EdgetrainError, TrainingJobInvalid
 from edgetrain.support.gc_tuning import collect_rarely
 from edgetrain.tasks.base import Examples, Task
@@ -55,10 +56,10 @@ def run(folders: JobFolders) -> TrainedModel:
 def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedModel:
     name = chosen_model(task, wanted.model)
     task, channels = _read_data(folders, task.with_model(name))
-    wanted = wanted if task.training_defaults is None else task.training_defaults.fill(wanted)
     train, test, own = channels[TRAIN], channels[TEST], channels.get(VALIDATION)
     validated = "" if own is None else f"{len(own.y)} to validate, "
     _say(f"{len(train.y)} examples to train on, {validated}{len(test.y)} to test, model {task.name}/{name}")
+    wanted = _with_defaults(wanted, task.training_defaults, len(train.y))
     fitted = fit(
         task,
         name,
@@ -73,6 +74,21 @@ def _train(folders: JobFolders, task: Task, wanted: Hyperparameters) -> TrainedM
         began=folders.hyperparameters.stat().st_mtime,
     )
     return save(folders, fitted, wanted.model_dump(mode="json"), test.x, _say)
+
+
+def _with_defaults(wanted: Hyperparameters, defaults: TrainingDefaults | None, examples: int) -> Hyperparameters:
+    """Add the task's own defaults, and print the rule for the number of epochs if that depends on the data."""
+    if defaults is None:
+        return wanted
+    usual = defaults.for_examples(examples)
+    wanted = usual.fill(wanted)
+    if defaults.examples_seen is not None:
+        least = min(limits.LEAST_EPOCHS, defaults.epochs)
+        _say(
+            f"Epochs: {wanted.epochs}. By default a training sees about {defaults.examples_seen:,} examples, in {least} to "
+            f"{defaults.epochs} epochs: {usual.epochs} for these {examples:,}. --epochs sets another number."
+        )
+    return wanted
 
 
 def _read_data(folders: JobFolders, task: Task) -> tuple[Task, dict[str, Channel]]:

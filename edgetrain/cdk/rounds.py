@@ -291,9 +291,6 @@ class Rounds(Construct):
         for state, (name, access) in CLIENT_ROLES.items():
             ClientRole(self, name, function=self.functions[state], access=access, storage=storage)
         noise = NoiseRole(self, "Noise", functions=[self.functions[state] for state in READS_SEEDS], storage=storage)
-        # Only clients make views of pictures. With equal layers, the embedded cloud starts these functions from one process.
-        for state in (state for state, spec in STATES.items() if spec.runs_models):
-            self.functions[state].function.add_layers(layers.another("pictures"))
         if mask_keeper is not None:
             MaskedRounds(self, "Masks", keeper=mask_keeper, functions=self.functions, layers=layers, storage=storage)
         if keep_updates_days is not None:

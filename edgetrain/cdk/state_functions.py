@@ -57,7 +57,9 @@ def state_functions(
     def layers_of(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
         if spec.counts_privacy:
             return accounting
-        return layers.with_extra if spec.runs_models else layers.plain
+        # Clients make views of pictures, and a live detector gets test pictures of another size. With equal layers, the embedded
+        # cloud starts all these functions from one process.
+        return layers.with_another("runtime", "pictures") if spec.runs_models else layers.plain
 
     return {
         state: LeastPrivilegeFunction(

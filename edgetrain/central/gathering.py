@@ -69,6 +69,13 @@ def with_feedback(
     return extended
 
 
+def count_training(data: ObjectStore, index: DataIndex) -> int:
+    """Return the number of examples that a central training gets: the clients', and the pictures from feedback."""
+    if index.pictures is None or "feedback" not in index.source:
+        return sum(client.num_examples for client in index.clients)
+    return len(json.loads(read_verified(data, index.pictures.train.key, index.pictures.train.sha256))["images"])
+
+
 def _keep(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
     """Store the picture with the data set's pictures unless it is there, and return its name, which is a content hash."""
     name = keys.picture_name(feedback.sha256, feedback.picture_key.rsplit(".", 1)[-1])

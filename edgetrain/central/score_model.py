@@ -34,7 +34,7 @@ def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingReques
 
     The new model is good enough if the first of its task's metrics is worse than the live version's by at most `margin`; for an error
     metric, by at most that fraction of it. If no version is live, or the live one has other classes or inputs, every model is good enough.
-    A detector also has to beat a constant box.
+    Detectors are compared whatever their inputs' sizes, and the new one also has to beat a constant box.
     """
     training = read_training(stores, request.training_id)
     key = keys.training_file(training.training_id, keys.SCORED_FILE)
@@ -53,7 +53,10 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
         measured = measure(trained.folder, spec, x, y)
         live = live_version(stores, training.task)
-        of_live = None if live is None else measure_live(stores.models, live, trained.folder, spec, x, y)
+        # Without a comparison any model would replace the live one, so an unfair comparison is the safer choice.
+        of_live = (
+            None if live is None else measure_live(stores.models, live, trained.folder, spec, x, y, may_enlarge=True)
+        )
     live_metrics = None if of_live is None else of_live.metrics
     is_good_enough, why = decision(spec.metrics[0], measured.metrics, live, live_metrics, training.input.margin)
     metrics = measured.metrics | (constant_metrics(y, spec.labels) if spec.kind == "detection" else {})

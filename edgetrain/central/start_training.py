@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 from typing import Any, Final
 
 from edgetrain import __version__, keys
-from edgetrain.central.gathering import AcceptedFeedback, with_feedback
+from edgetrain.central.gathering import AcceptedFeedback, count_training, with_feedback
 from edgetrain.central.instances import has_gpus
-from edgetrain.checks.data_and_program import import_command
+from edgetrain.checks.data_and_program import import_command, other_model
 from edgetrain.checks.inputs import parse_as
 from edgetrain.checks.resuming import check_same
 from edgetrain.contracts import (
@@ -17,6 +17,7 @@ from edgetrain.contracts import (
     DataIndex,
     StartedTraining,
     StartTrainingRequest,
+    TaskSpec,
     TrainingDefaults,
     TrainingInput,
     TrainingRecord,
@@ -79,9 +80,9 @@ def start_training(
         index = with_feedback(stores.data, bucket, feedback, index, run_input.min_feedback, training_id)
     if index is None:
         return StartedTraining(training_id=training_id, is_due=False, job=None)
-    if run_input.base_version is not None:
-        _check_base(stores, run_input.task, run_input.base_version)
     program = known or _of_program(stores, index, run_input)
+    if run_input.base_version is not None:
+        _check_base(stores, index, run_input.base_version, program.model)
     if program.defaults is not None:
         run_input = program.defaults.fill(run_input)
     record = TrainingRecord(
@@ -132,7 +133,10 @@ def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> 
             f"`{import_command(given.task, index.source)} --model {given.model}`"
         )
     archive_key = find_job_archive(stores.models, program)
-    return _OfProgram(spec.training_defaults, archive_key, spec.model if is_detector else None)
+    defaults = spec.training_defaults
+    if defaults is not None and defaults.examples_seen is not None:
+        defaults = defaults.for_examples(count_training(stores.data, index))
+    return _OfProgram(defaults, archive_key, spec.model if is_detector else None)
 
 
 def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) -> dict[str, Any]:
@@ -216,8 +220,14 @@ def _check_instance(instance_type: str | None, platform: Platform) -> None:
         )
 
 
-def _check_base(stores: RoundStores, task: str, version: int) -> None:
+def _check_base(stores: RoundStores, index: DataIndex, version: int, model: str | None) -> None:
+    """Refuse a base version that has no weights, or is not of the `model` for which a detector's pictures were imported."""
+    task = index.task
     if stores.models.find(keys.model_file(task, version, keys.WEIGHTS_FILE)) is None:
         raise ModelNotFound(
             f"base_version is {version}: task {task!r} does not have this version, or it has no weights"
         )
+    if model is not None:
+        base = find_record(stores.models, keys.model_file(task, version, keys.SPEC_FILE), TaskSpec)
+        if base is not None and base.model != model:
+            raise InvalidRunInput(other_model(version, base.model, model, index))

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol
 
-from edgetrain.contracts import TABLE_COLUMNS, DataIndex, TensorSpec
+from edgetrain.contracts import AT_SITES, TABLE_COLUMNS, DataIndex, TaskSpec, TensorSpec
 from edgetrain.errors import TaskChanged
 
 #: Number of labels that a message lists. Of more labels, it shows only the first that differs.
@@ -52,10 +52,26 @@ def check_belong(index: DataIndex, trained: Trained, whose: str, task: str) -> N
     if differing is not None:
         stored, wanted = differing
         by_file = "" if task.endswith(".py") else " (for a task of your own, give its file)"
+        is_resized = index.encoding is not None and index.encoding.x.shape != trained.x.shape
+        model = (
+            f" --model {trained.model}"
+            if isinstance(trained, TaskSpec) and trained.kind == "detection" and is_resized
+            else ""
+        )
         raise TaskChanged(
             f"the data of task {index.task!r} were imported for {stored}, and {whose} has {wanted}: "
-            f"import them again with `{import_command(task, index.source)}`{by_file}"
+            f"import them again with `{import_command(task, index.source)}{model}`{by_file}"
         )
+
+
+def other_model(version: int, base: str, current: str, index: DataIndex) -> str:
+    """Return why a detector's version of the model `base` cannot be the base of a training of `current`, with the remedies."""
+    has_data = index.dataset_id != AT_SITES
+    command = import_command(index.task, index.source) if has_data else f"edgetrain tasks build {index.task}"
+    return (
+        f"base_version is {version}, a version of model {base}, and the task's current model is {current}: leave out "
+        f"base_version to train {current} from the start, or return to {base} with `{command} --model {base}`"
+    )
 
 
 def difference(index: DataIndex, trained: Trained) -> tuple[str, str] | None:

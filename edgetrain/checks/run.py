@@ -6,6 +6,7 @@ from typing import Any, Final, Protocol
 from edgetrain import keys
 from edgetrain.checks.client_settings import settings_of_run
 from edgetrain.checks.combinations import Draft, check_combinations
+from edgetrain.checks.data_and_program import other_model
 from edgetrain.checks.inputs import check_input, parse_input
 from edgetrain.checks.memory import check_memory
 from edgetrain.checks.peers import check_peer_run
@@ -164,7 +165,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     _check_metrics(wanted, index, spec)
     _check_promotion(wanted, index, spec)
     code, base = context.strategy_code(wanted), context.base_version(wanted)
-    weights = _first_weights(context, wanted, program, spec, base)
+    weights = _first_weights(context, wanted, index, program, spec, base)
     client = settings_of_run(wanted, spec, code)
     if context.memory is not None:
         check_memory(context.memory, wanted, spec, client)
@@ -323,7 +324,12 @@ def _check_promotion(wanted: RunInput, index: DataIndex, spec: TaskSpec) -> None
 
 
 def _first_weights(
-    context: RunContext, wanted: RunInput, program: ProgramPointer, spec: TaskSpec, base: Manifest | None
+    context: RunContext,
+    wanted: RunInput,
+    index: DataIndex,
+    program: ProgramPointer,
+    spec: TaskSpec,
+    base: Manifest | None,
 ) -> FileEntry:
     """Return the weights with which the run begins, after checking that they exist and fit the task's current model."""
     version = wanted.base_version
@@ -341,6 +347,8 @@ def _first_weights(
         )
     before = context.spec(files[keys.SPEC_FILE])
     if (before.weights, before.labels) != (spec.weights, spec.labels):
+        if spec.kind == "detection" and before.model != spec.model:
+            raise InvalidRunInput(other_model(version, before.model, spec.model, index))
         raise InvalidRunInput(
             f"base_version is {version}: its model or labels differ from those of the task's current program: expected a "
             f"version of {spec.model} with {len(spec.labels)} labels"

@@ -237,7 +237,10 @@ class RunDefaults(Contract):
 
 
 class TrainingDefaults(Contract):
-    """A task's own defaults for these fields of a central training's input."""
+    """A task's own defaults for these fields of a central training's input.
+
+    With `examples_seen`, a training has as many epochs as it needs to see that many examples, and `epochs` is the most.
+    """
 
     epochs: int = Field(ge=1, le=10_000)
     batch_size: int = Field(ge=1, le=65_536)
@@ -245,10 +248,18 @@ class TrainingDefaults(Contract):
     patience: int = Field(ge=0, le=10_000)
     mirror: bool = False
     views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    examples_seen: int | None = Field(default=None, ge=1, exclude_if=lambda count: count is None)
+
+    def for_examples(self, count: int) -> Self:
+        """Return the defaults for `count` training examples, with a fixed number of epochs."""
+        if self.examples_seen is None:
+            return self
+        epochs = min(self.epochs, max(limits.LEAST_EPOCHS, round(self.examples_seen / count)))
+        return self.model_copy(update={"epochs": epochs, "examples_seen": None})
 
     def fill(self, settings: Settings) -> Settings:
         """Return a training's input or hyperparameters with these values in the fields that were not given."""
-        return settings.model_copy(update=self.model_dump(exclude=settings.model_fields_set))
+        return settings.model_copy(update=self.model_dump(exclude={"examples_seen", *settings.model_fields_set}))
 
 
 class FrozenWeight(Contract):

@@ -88,6 +88,10 @@ class ClientSource(ABC):
     earlier_columns: tuple[str, ...] = ()
     #: Whether training examples have weights.
     weighted: bool = False
+    #: The number and the model of a version that was trained on such data: the data do not change that model.
+    earlier_version: tuple[int, str] | None = None
+    #: Why the task has its model, if the data had a part in that. Known after `fit`.
+    model_reason: str = ""
 
     def fit(self, task: Task, model: str | None = None) -> Task:
         """Return the task as these data and the chosen model define it. From now on the parts have this task's format."""

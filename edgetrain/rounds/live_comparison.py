@@ -31,12 +31,19 @@ def fetched(models: ObjectStore, version: Manifest, names: Iterable[str]) -> Ite
         yield Path(name)
 
 
-def measure_live(models: ObjectStore, live: Manifest, new: Path, spec: TaskSpec, x: Array, y: Array) -> Measured | None:
-    """Measure the live version by the metrics of the model in the folder `new`; return None if the two cannot be compared."""
+def measure_live(
+    models: ObjectStore, live: Manifest, new: Path, spec: TaskSpec, x: Array, y: Array, *, may_enlarge: bool = False
+) -> Measured | None:
+    """Measure the live version by the metrics of the model in the folder `new`; return None if the two cannot be compared.
+
+    A detector scales the pictures to its own input. If that is larger it is at a disadvantage, and is measured only with `may_enlarge`.
+    """
     if not {keys.MODEL_FILE, keys.SPEC_FILE} <= {entry.name for entry in live.files}:
         return None
     with fetched(models, live, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE)) as folder:
-        if not _reads_alike(TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes()), spec):
+        own = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+        is_scaled = spec.kind == "detection" and (may_enlarge or own.x.size < spec.x.size)
+        if not (_reads_alike(own, spec) and (is_scaled or own.x == spec.x)):
             return None
         if spec.own_metrics or spec.masked:  # the training program computes them
             shutil.copy(new / keys.PROGRAM_FILE, folder)
@@ -70,7 +77,7 @@ def _reads_alike(live: TaskSpec, new: TaskSpec) -> bool:
     """Return whether the same arrays mean the same to two models: columns may differ in order or scale although the shapes agree."""
     names = [spec.preprocessing.get(INPUT_NAMES) for spec in (live, new)]
     return (
-        (live.kind, live.labels, live.x) == (new.kind, new.labels, new.x)
+        (live.kind, live.labels) == (new.kind, new.labels)
         and live.preprocessing.get(TABLE_COLUMNS) == new.preprocessing.get(TABLE_COLUMNS)
         and (not all(names) or names[0] == names[1])
     )

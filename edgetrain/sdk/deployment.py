@@ -313,6 +313,7 @@ class Deployment:
             PrivacyBudgetSpent: The budgets of its sites have no room for the run.
             TaskNotFound: The task does not exist.
         """
+        from edgetrain.sdk.data.importing import note_model
         from edgetrain.sdk.runs.inputs import compose
         from edgetrain.sdk.runs.planning import site_needs
         from edgetrain.sdk.runs.reachable import check_reachable
@@ -330,6 +331,8 @@ class Deployment:
         check_reachable(session, complete, require_enrolled=require_enrolled)
         for sentence in site_needs(federation, complete):
             session.reporter.note(sentence)
+        if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:  # it has figures of the data
+            note_model(federation, complete["task"], session.reporter.note)
         return Run(session, start_or_resume(federation, complete), wanted.task)
 
     def run(self, run_id: str) -> Run:
@@ -421,6 +424,7 @@ class Deployment:
             InvalidRunInput: A setting is invalid.
             NotDeployed: The deployment has no central training.
         """
+        from edgetrain.sdk.data.importing import note_model
         from edgetrain.sdk.runs.trainings import connect_trainings, start_training
         from edgetrain.sdk.tasks.task_files import prepare_job
 
@@ -428,6 +432,7 @@ class Deployment:
         session.check_task(typed)
         trainings = connect_trainings(session.connection)
         name = prepare_job(lambda: session.federation, typed, session.reporter.note)
+        note_model(session.federation, name, session.reporter.note)
         return Training(session, trainings, start_training(trainings, {**settings, "task": name}))
 
     def training(self, training_id: str) -> Training:

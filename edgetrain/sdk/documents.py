@@ -30,6 +30,7 @@ class ImportDocument(Document):
         description="Number of training examples by label, in the order of the class numbers. For a detector: objects, not images."
     )
     notes: tuple[str, ...] = Field(description="Notes about the import, such as skipped parts of files.")
+    model: str = Field(default="", description="The task's model that new runs and trainings use.")
     program_id: str
     program_uploaded: bool = Field(description="False if ModelsBucket already had this program.")
 

@@ -5,9 +5,9 @@ from pathlib import Path
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.keys import checked_id, is_id
 from edgetrain.tasks.base import Task
+from edgetrain.tasks.builtin.detection_models import BuiltInDetection
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.builtin.femnist import Femnist
-from edgetrain.tasks.builtin.photographs import BuiltInDetection
 from edgetrain.tasks.builtin.shakespeare import Shakespeare
 from edgetrain.tasks.files import loading as own
 from edgetrain.tasks.files.model_file import of_class

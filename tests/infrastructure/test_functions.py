@@ -127,7 +127,7 @@ ROUTES = {
     ),
 }
 PLAIN = ["${LayersCode}", "${LayersDependencies}"]
-WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersRuntime}"]
+WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}", "${LayersRuntime}"]
 WITH_PICTURES = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}"]
 WITH_SIGNATURES = ["${LayersCode}", "${LayersDependencies}", "${LayersSignatures}"]
 WITH_ACCOUNTING = ["${LayersAccounting}", "${LayersCode}", "${LayersDependencies}"]
@@ -152,7 +152,7 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
     # The function answers before API Gateway gives up, and after its own requests have timed out.
     assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
     plain = WITH_SIGNATURES if route in CHECKS_SIGNATURES else PLAIN
-    plain = sorted({*WITH_ACCOUNTING, *WITH_RUNTIME}) if route == "PlanRun" else plain
+    plain = [*WITH_ACCOUNTING, "${LayersRuntime}"] if route == "PlanRun" else plain
     assert sorted(map(text, properties["Layers"])) == (WITH_PICTURES if reads_pictures else plain)
     assert properties["Handler"] == "handler.handler"
     assert properties["TracingConfig"] == {"Mode": "Active"}
@@ -174,9 +174,7 @@ def test_a_function_is_set_as_its_state_needs(aws: Assembly, state: str) -> None
     assert properties["Timeout"] <= limits.LAMBDA_TIMEOUT_SECONDS
     # The CDK orders layers. No file is in two of them.
     plain = WITH_ACCOUNTING if state == "ReservePrivacy" else PLAIN
-    assert sorted(map(text, properties["Layers"])) == (
-        sorted({*WITH_RUNTIME, *WITH_PICTURES}) if runs_programs else plain
-    )
+    assert sorted(map(text, properties["Layers"])) == (WITH_RUNTIME if runs_programs else plain)
     assert properties["Handler"] == "handler.handler"
     assert properties["Runtime"] == "python3.13"
     assert properties["Architectures"] == ["x86_64"]

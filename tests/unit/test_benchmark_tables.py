@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from benchmarks.tables import ROOT, Table
+from benchmarks.tables import ROOT, Cells, Table
 
 
 def test_a_table_replaces_its_predecessor_and_nothing_else(tmp_path, monkeypatch):
@@ -22,12 +22,34 @@ def test_a_table_replaces_its_predecessor_and_nothing_else(tmp_path, monkeypatch
         Table("other", "way").show(page)
 
 
+def test_cells_replace_only_themselves_and_their_notes(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("<!-- ap:begin -->\n<!-- ap:end -->")
+    first = {"central": {"a": "1", "b": "2"}, "published": {"b": "3"}}
+    Cells("AP", first, {"a": "on Monday: early", "b": "on Monday"}).put_into(page, "ap")
+    Cells("AP", {"central": {"b": "4", "c": "5"}, "devices": {"a": "6"}}, {"b": "on Friday"}).put_into(page, "ap")
+    assert page.read_text().splitlines()[2:-2] == [
+        "| AP | a | b | c |",
+        "| --- | ---: | ---: | ---: |",
+        "| central | 1 | 4 | 5 |",
+        "| published |  | 3 |  |",
+        "| devices | 6 |  |  |",
+        "",
+        "- a: on Monday: early",
+        "- b: on Friday",
+    ]
+
+
 def test_each_table_has_its_markers_in_its_page():
     checked = 0
     for script in (ROOT / "benchmarks").glob("*.py"):
         text = script.read_text()
         for page in re.findall(r'add_write_option\(parser, "(.*)"\)', text):
-            for name in re.findall(r'Table\(\s*"(\w+)"', text) + re.findall(r'"(\w+)",\s*options.write', text):
+            for name in (
+                re.findall(r'Table\(\s*"(\w+)"', text)
+                + re.findall(r'"(\w+)",\s*options.write', text)
+                + re.findall(r'put_into\(options.write, "(\w+)"', text)
+            ):
                 assert f"<!-- {name}:begin -->" in (ROOT / page).read_text(), script.name
                 checked += 1
     assert checked >= 10

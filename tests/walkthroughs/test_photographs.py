@@ -16,7 +16,7 @@ from tools.coins import write_set
 
 UP = {"edgetrain up ": "edgetrain up --port 0 --no-web "}
 LESS = {
-    "--dataset bccd": "--yolo coins --clients 3",
+    "--dataset bccd": "--yolo coins --clients 3 --model mobilenet",
     "train --task detection": "train --task detection --epochs 10",
     "federate --task detection": "federate --task detection --rounds 12",
 }

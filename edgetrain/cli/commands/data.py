@@ -33,7 +33,7 @@ def import_(
     model: Annotated[
         str | None,
         typer.Option(
-            help="The task's model to train (default: the current one, or the first; for detection with photographs, mobilenet).",
+            help="The task's model to train (default: the current one, or the first; for detection, the one that suits the pictures).",
             show_default=False,
         ),
     ] = None,

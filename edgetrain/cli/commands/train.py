@@ -38,7 +38,7 @@ def train(
         str | None,
         typer.Option(
             help="The task's model to train.",
-            show_default="the first, or a detector's imported one",
+            show_default="the first, or for a detector the one that suits its pictures",
             rich_help_panel=HOW,
         ),
     ] = None,

@@ -1,9 +1,12 @@
 """Convert pictures with their objects into a detector's examples. They come from COCO's files or are generated, one client per camera."""
 
+import hashlib
+import heapq
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
+from functools import cached_property
 from itertools import groupby
 from pathlib import Path
 from typing import Any, ClassVar, Final, overload
@@ -16,6 +19,7 @@ from edgetrain.datasets.boxes.checks import Box, objects_of
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.sources import ClientPart, ClientSource, PictureFile
 from edgetrain.datasets.train_test_split import HoldOut, own_test_set
+from edgetrain.detection.model_choice import PRETRAINED, THUMBNAIL, ModelChoice, Survey, choose, keep
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import DataFileInvalid, PictureInvalid, UsageError
 from edgetrain.federated.privacy.origins import PUBLIC_CLASSES
@@ -30,6 +34,9 @@ GENERATED: Final = "generated"
 MODEL: Final = "model"
 #: Room for objects in a picture, if it must not depend on the data.
 PUBLIC_OBJECTS: Final = 64
+#: Training pictures whose boxes choose the model, and how many of them are decoded for that.
+SURVEYED: Final = 1000
+THUMBNAILS: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +132,9 @@ class PictureSource(ClientSource):
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
         most = PUBLIC_OBJECTS if self._is_public else self._collection.most_objects
-        self._task = super().fit(task, model or usual).with_objects(most)
+        self._task, self.model_reason = super().fit(task, model or usual).with_objects(most), ""
+        if model is None and usual == PRETRAINED and (choice := self._choice()) is not None:
+            self._task, self.model_reason = self._task.with_model(choice.model), choice.reason
         return self._task
 
     def description(self) -> Mapping[str, Any]:
@@ -145,15 +154,13 @@ class PictureSource(ClientSource):
 
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client. Pictures are decoded when a part's `x` is read."""
-        remarks, most, trained = Remarks(), self._task.y[0].shape[0], 0
+        remarks, most = Remarks(), self._task.y[0].shape[0]
         has_pictures = False
-        for client, group in groupby(self._collection, key=lambda picture: self._owner or picture.client):
-            pictures, has_pictures = list(group), True
+        for client, pictures, (training, validation, test) in self._by_client():
+            has_pictures = True
             for picture in pictures:
                 if len(picture.boxes) > most:
                     remarks.add(BEYOND.format(most=most), picture.name, len(picture.boxes) - most)
-            training, validation, test = self._divided(client, pictures, trained)
-            trained += len(training) + len(validation)
             self._check_size(client, len(training))
             for chosen in filter(None, (training, validation, test)):
                 objects = np.stack(
@@ -164,6 +171,39 @@ class PictureSource(ClientSource):
         self.notes = [*self._collection.notes, *remarks.sentences()]
         if not has_pictures:
             raise DataFileInvalid(f"no image is usable for training. {'; '.join(self.notes)}")
+
+    def _choice(self) -> ModelChoice | None:
+        """Choose between the pretrained models; None if no training picture has an object."""
+        if self._survey is None:
+            return None
+        if self.earlier_version is not None:
+            version, model = self.earlier_version
+            return keep(model, f"version {version} has it", self._survey)
+        if self._is_public:
+            return keep(PRETRAINED, "with --classes nothing of the task may depend on the pictures", self._survey)
+        return choose(self._survey)
+
+    @cached_property
+    def _survey(self) -> Survey | None:
+        """Measure a sample of the training pictures with objects. It depends on their names, and not on their order."""
+        training = (picture for _, _, parts in self._by_client() for picture in parts[0] if len(picture.boxes))
+        sample = heapq.nsmallest(SURVEYED, training, key=lambda one: hashlib.sha256(ascii(one.name).encode()).digest())
+        areas = [
+            box.width * box.height / (one.width * one.height) for one in sample for box in one.boxes if not box.crowd
+        ]
+        if not areas:
+            return None
+        thumbnails = _Resized(sample[:THUMBNAILS], (THUMBNAIL, THUMBNAIL, 3), self._pool, None)
+        return Survey.of(thumbnails[:], areas, len(self.labels))
+
+    def _by_client(self) -> Iterator[tuple[str, Pictures, tuple[Pictures, Pictures, Pictures]]]:
+        """Yield each client with all its pictures, and with its training, validation and test pictures."""
+        trained = 0
+        for client, group in groupby(self._collection, key=lambda picture: self._owner or picture.client):
+            pictures = list(group)
+            training, validation, test = self._divided(client, pictures, trained)
+            trained += len(training) + len(validation)
+            yield client, pictures, (training, validation, test)
 
     @property
     def _validation_share(self) -> float:

@@ -12,6 +12,7 @@ import numpy as np
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
+from edgetrain.detection.model_choice import MODEL_REASON
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.encoding import Counts, count_labels, encoding_of, identity_of
@@ -155,7 +156,11 @@ def store_clients(
         validation_examples=len(validations),
         labels=source.labels,
         pictures=None if pictures is None else pictures.finish(dataset_id),
-        source={**settings, "imported_with": __version__},
+        source={
+            **settings,
+            "imported_with": __version__,
+            **({MODEL_REASON: source.model_reason} if source.model_reason else {}),
+        },
         encoding=encoding,
         examples_per_label=tuple(np.sum(list(done.labels.values()), axis=0).tolist()),
         notes=tuple(source.notes),

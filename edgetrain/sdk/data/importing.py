@@ -6,13 +6,15 @@ from edgetrain import keys
 from edgetrain.contracts import ProgramPointer, TaskSpec
 from edgetrain.datasets.boxes.pictures import MODEL
 from edgetrain.datasets.sources import ClientSource
+from edgetrain.detection.model_choice import LARGE, MODEL_REASON, PRETRAINED
 from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_data import store_clients
 from edgetrain.sdk.data.task_data import Split, make_current, store_split
 from edgetrain.sdk.documents import ImportDocument
+from edgetrain.sdk.models.registry import list_models
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_first_program, use_program, with_names
-from edgetrain.stores.base import read_record
+from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.current_task import file_of, find_index, read_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import models_of
@@ -36,7 +38,8 @@ def import_task(
     """Build the program, store the data, and make both current when everything is stored.
 
     `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`. `model` defaults to the
-    current one, or to the task's first; for `detection`, to the one that was chosen by name, or to the one that suits the data.
+    current one, or to the task's first; for `detection`, to the one that was chosen by name, or else to that of its versions with
+    such classes, or else to the one that suits the data.
     `stored` receives the number of stored objects and the total. `built` is the result of `build_for`, if the caller has it. An interrupted
     import does not affect runs. Without `replace`, data and a program that are current stay current.
 
@@ -50,9 +53,14 @@ def import_task(
 
     if task.model_for(is_generated=False) is None:
         model = model or model_in_use(federation, task)
-    elif model is None and (earlier := find_index(federation.data, task.name)) is not None:
-        model = earlier.source.get(MODEL)
-    task = fitted_task(task, split, model)
+    elif model is None:
+        earlier = find_index(federation.data, task.name)
+        model = None if earlier is None else earlier.source.get(MODEL)
+        if model is not None:
+            progress(f"Model {model}, because an earlier import named it. --model chooses another.")
+        elif isinstance(split, ClientSource):
+            split.earlier_version = _pretrained_version(federation, task.name, split.labels)
+    task = fitted_task(task, split, model, progress)
     built = built or load_or_build(task, model, progress=progress)
     if isinstance(split, Split):
         index = store_split(federation, task, split, stored, built.check_ids)
@@ -82,6 +90,7 @@ def import_task(
             zip(index.encoding.labels if index.encoding else (), index.examples_per_label, strict=False)
         ),
         notes=index.notes,
+        model=built.model,
         program_id=built.program_id,
         program_uploaded=uploaded,
     )
@@ -91,11 +100,11 @@ def build_for(task: Task, data: Split | ClientSource, model: str | None, progres
     """Return the program of a task for these data, for the first import into a federation."""
     from edgetrain.tasks.compiler.building import load_or_build
 
-    return load_or_build(fitted_task(task, data, model), model, progress=progress)
+    return load_or_build(fitted_task(task, data, model, progress), model, progress=progress)
 
 
-def fitted_task(task: Task, data: Split | ClientSource | None, model: str | None) -> Task:
-    """Return the task as the data and the chosen model define it.
+def fitted_task(task: Task, data: Split | ClientSource | None, model: str | None, progress: Progress) -> Task:
+    """Return the task as the data and the chosen model define it. If the data choose the model, `progress` gets the reason.
 
     Raises:
         UsageError: the task has no such model, or defines other classes.
@@ -103,7 +112,28 @@ def fitted_task(task: Task, data: Split | ClientSource | None, model: str | None
     from edgetrain.tasks.compiler.building import chosen_model
 
     chosen_model(task, model)
-    return data.fit(task, model) if isinstance(data, ClientSource) else task
+    if not isinstance(data, ClientSource):
+        return task
+    task = data.fit(task, model)
+    if data.model_reason:
+        progress(data.model_reason)
+    return task
+
+
+def note_model(federation: Federation, task: str, progress: Progress) -> None:
+    """Repeat why the import of a task's current data chose their model, if it did."""
+    index = find_index(federation.data, task)
+    if index is not None and MODEL_REASON in index.source:
+        progress(f"From the import: {index.source[MODEL_REASON]}")
+
+
+def _pretrained_version(federation: Federation, task: str, labels: tuple[str, ...]) -> tuple[int, str] | None:
+    """Return the number and the model of the newest version of a pretrained model that has one of these classes."""
+    for manifest in list_models(federation, task):
+        spec = find_record(federation.models, keys.model_file(task, manifest.version, keys.SPEC_FILE), TaskSpec)
+        if spec is not None and spec.model in (PRETRAINED, LARGE) and not set(labels).isdisjoint(spec.labels):
+            return manifest.version, spec.model
+    return None
 
 
 def program_in_use(federation: Federation, task: str) -> ProgramPointer | None:

@@ -6,6 +6,7 @@ from typing import Final
 
 from edgetrain import limits
 from edgetrain.deployment.places import project_dir
+from edgetrain.detection.model_choice import PRETRAINED, WITHOUT_PICTURES
 from edgetrain.errors import TaskChanged, UsageError
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.options import DataOptions
@@ -46,7 +47,9 @@ def build_task(
                 "--max-objects, or a task with another name (docs/detector.md#your-own-network)"
             )
         if classes is not None and task.labels == own.labels:  # they are named for the first time
-            model, task = model or own.model_for(is_generated=False), own.with_objects(OBJECTS)
+            if model is None and (model := own.model_for(is_generated=False)) == PRETRAINED:
+                note(WITHOUT_PICTURES)
+            task = own.with_objects(OBJECTS)
         task = _described(own, task, classes_of(DataOptions(classes=classes)), max_objects)
     built = building.build_program(task, model, progress=note)
     building.keep_program(built, progress=note)

@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, RunDefaults, Schedule, TensorSpec, TrainingDefaults
 from edgetrain.detection.centres import BOX_NUMBERS
+from edgetrain.detection.model_choice import LARGE
 from edgetrain.tasks import backbones
 from edgetrain.tasks.builtin.detection import Detection
 
 if TYPE_CHECKING:
     import keras
 
-LARGE: Final = "mobilenet-large"
 SIDE: Final = 512
 #: A map's stride -> the channels of the head on it, and its residual convolutions.
 LEVELS: Final = {32: (128, 1), 16: (64, 2), 8: (32, 2)}
@@ -46,7 +46,7 @@ class LargePhotographDetection(Detection):
     )
     run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=60, momentum=0.75)
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
-        epochs=30, batch_size=4, learning_rate=0.00025, patience=0, mirror=True
+        epochs=100, examples_seen=12_000, batch_size=4, learning_rate=0.00025, patience=0, mirror=True
     )
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:

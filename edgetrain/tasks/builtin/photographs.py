@@ -5,15 +5,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, LossName, RunDefaults, Schedule, TensorSpec, TrainingDefaults
+from edgetrain.detection.model_choice import PRETRAINED
 from edgetrain.tasks import backbones
-from edgetrain.tasks.base import Task
-from edgetrain.tasks.builtin.detection import SMALL, Detection, answer_layer
-from edgetrain.tasks.builtin.large_photographs import LARGE, LargePhotographDetection
+from edgetrain.tasks.builtin.detection import Detection, answer_layer
 
 if TYPE_CHECKING:
     import keras
 
-PRETRAINED: Final = "mobilenet"
 SIDE: Final = 320
 #: Channels of the head, and its residual convolutions on each map.
 WIDTH: Final = 32
@@ -65,47 +63,3 @@ class PhotographDetection(Detection):
                 added = layers.Conv2D(WIDTH, 3, padding="same", kernel_initializer=small, name=name)(x)
                 x = layers.LeakyReLU(SLOPE)(layers.Add()([x, layers.Rescaling(RESIDUAL_SCALE)(added)]))
         return Model(picture, answer_layer(len(self.labels))(x), name=PRETRAINED)
-
-
-class _BothModels(Detection):
-    """The task `detection`. Each of its two models has its own input and settings, and therefore its own class."""
-
-    def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
-        """Return both models, that of this class first."""
-        own = super().models()
-        return {**own, **{name: self._builder(name) for name in _CLASSES if name not in own}}
-
-    def model_for(self, *, is_generated: bool) -> str:
-        """Return the small network for generated scenes, whose digits must not be mirrored, and otherwise the pretrained one."""
-        return SMALL if is_generated else PRETRAINED
-
-    def with_model(self, name: str) -> Task:
-        """Return the task with this model's input and settings."""
-        return _CLASSES[name]().with_labels(self.labels).with_objects(self.y[0].shape[0])
-
-    def with_shapes(self, x: TensorSpec, y: tuple[TensorSpec, ...]) -> Task:
-        """Return the task with the model that takes these pictures."""
-        name = next((name for name, kind in _CLASSES.items() if kind.x.shape == x.shape), SMALL)
-        return self.with_model(name).with_objects(y[0].shape[0])
-
-    def _builder(self, name: str) -> Callable[[], "keras.Model"]:
-        return lambda: self.with_model(name).models()[name]()
-
-
-class BuiltInDetection(_BothModels):
-    """The task `detection` with the small network."""
-
-
-class _BuiltInPhotographs(_BothModels, PhotographDetection):
-    """The task `detection` with the pretrained backbone."""
-
-
-class _BuiltInLarge(_BothModels, LargePhotographDetection):
-    """The task `detection` with the large network."""
-
-
-_CLASSES: Final[Mapping[str, type[Detection]]] = {
-    SMALL: BuiltInDetection,
-    PRETRAINED: _BuiltInPhotographs,
-    LARGE: _BuiltInLarge,
-}

@@ -72,6 +72,7 @@ SOURCES: Final = (
     "tasks/models.py",
     "tasks/builtin/objects.py",
     "tasks/builtin/photographs.py",
+    "tasks/builtin/large_photographs.py",
     "tasks/files/model_file.py",
     "tasks/compiler/frozen_prefix.py",
     "tasks/compiler/templates.py",

@@ -1,26 +1,34 @@
 """A run with `promote`. The toy task has no model.tflite, so its self-test and its measurement are replaced."""
 
+import hashlib
 import re
 
+import numpy as np
 import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import (
     INPUT_NAMES,
     TABLE_COLUMNS,
+    FileEntry,
     Manifest,
     PromoteResultRequest,
     PublishModelRequest,
     ServedPointer,
 )
+from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import InvalidRunInput, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.rounds import promote_result as step
-from edgetrain.rounds.live_comparison import _reads_alike
+from edgetrain.rounds.live_comparison import _reads_alike, measure_live
 from edgetrain.rounds.publish_model import publish_model
+from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.frozen import Measured
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.central.promotions import Promotions
+from edgetrain.tasks.builtin import objects
+from edgetrain.tasks.compiler.specs import task_spec
+from edgetrain.tasks.registry import get_task
 from tests.unit.fakes.programs import SPEC
 from tests.unit.fakes.sagemaker import Bucket
 from tests.unit.rounds.conftest import RUN
@@ -114,6 +122,30 @@ def test_a_private_run_does_not_compare_on_the_clients_data(federation, monkeypa
     monkeypatch.setattr("edgetrain.checks.run.has_public_test", lambda _: False)
     with pytest.raises(InvalidRunInput, match="promote: the test set of task 'toy' belongs to the clients"):
         federation.start(promote=True, privacy={"noise_multiplier": 1.0})
+
+
+@pytest.mark.parametrize(
+    ("model", "may_enlarge", "is_compared"),
+    [("mobilenet-large", False, True), ("centrenet", False, False), ("centrenet", True, True)],
+)
+def test_a_live_detector_is_measured_on_pictures_of_another_size(federation, tmp_path, model, may_enlarge, is_compared):
+    """The pretrained detector stands in for a live version of `mobilenet`."""
+    files, cat = dict(objects.pretrained_files()), read_picture(objects.golden_picture()).rgb
+    for name, body in files.items():
+        (tmp_path / name).write_bytes(body)
+    detector = Detector(tmp_path)
+    task = get_task("detection").with_labels(tuple(detector.spec.labels))
+    own, new = (task_spec(task.with_model(name), name, ()) for name in ("mobilenet", model))
+    files[keys.SPEC_FILE] = own.model_dump_json().encode()
+    entries = []
+    for name, body in files.items():
+        federation.stores.models.put(key := keys.model_file("detection", 1, name), body)
+        entries.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
+    live = Manifest(task="detection", version=1, created_at="", files=tuple(entries), metrics={}, lineage={})
+    label, _, *box = detector.detect(cat)[0].row()
+    x, y = resize(cat, *new.x.shape[:2])[None], np.array([[[label, *box, 0]]], np.float32)
+    measured = measure_live(federation.stores.models, live, tmp_path, new, x, y, may_enlarge=may_enlarge)
+    assert (measured and measured.metrics["ap50"]) == (pytest.approx(1) if is_compared else None)
 
 
 def test_columns_in_another_order_cannot_be_compared():

@@ -1,12 +1,13 @@
 """Import photographs for the task `detection`: its model, its room for objects, validation pictures, and the request of a training."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
-from edgetrain import limits
+from edgetrain import keys, limits
 from edgetrain.central.start_training import start_training
-from edgetrain.contracts import StartTrainingRequest
+from edgetrain.contracts import Manifest, StartTrainingRequest
 from edgetrain.datasets.boxes.checks import Box
 from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection, PictureSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
@@ -14,7 +15,8 @@ from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, InvalidRunInput
 from edgetrain.federated import weights
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.sdk.data.importing import import_task
+from edgetrain.sdk.data.importing import import_task, note_model
+from edgetrain.sdk.tasks.building import build_task
 from edgetrain.stores.current_task import read_index, read_program
 from edgetrain.tasks.registry import get_task
 from tests.unit.central.conftest import ARN, PLATFORM, MemoryFeedback
@@ -55,10 +57,30 @@ def federation(monkeypatch):
     return memory_federation()
 
 
-def imported(federation, collection, model=None):
-    import_task(federation, TASK, PictureSource(TASK, collection, HoldOut()), model=model, progress=lambda _: None)
+class Varied(Photographs):
+    """Pictures of many colours."""
+
+    def __init__(self, labels=("cell",), **settings):
+        super().__init__(**settings)
+        self.labels = labels
+
+    def __iter__(self):
+        for picture in super().__iter__():
+            body = jpeg(40, 30, tuple(picture.id * factor % 251 for factor in (7, 59, 131)))
+            yield replace(picture, read=lambda body=body: body)
+
+
+def imported(federation, collection, model=None, said=None, **settings):
+    source = PictureSource(TASK, collection, HoldOut(), **settings)
+    import_task(federation, TASK, source, model=model, progress=([] if said is None else said).append)
     index = read_index(federation.data, "detection")
     return index, read_program(federation.models, index)[1]
+
+
+def publish(federation, spec, version=1):
+    manifest = Manifest(task="detection", version=version, created_at="", files=(), metrics={}, lineage={})
+    for name, record in ((keys.MANIFEST_FILE, manifest), (keys.SPEC_FILE, spec), (keys.WEIGHTS_FILE, spec)):
+        federation.models.put(keys.model_file("detection", version, name), record.model_dump_json().encode())
 
 
 def job(federation, **given):
@@ -79,6 +101,70 @@ def test_the_model_follows_the_data_unless_it_was_chosen_by_name(federation):
     specs = [imported(federation, *step)[1] for step in steps]
     small, large = ("centrenet", (96, 96, 3)), ("mobilenet", (320, 320, 3))
     assert [(spec.model, spec.x.shape) for spec in specs] == [small, large, small, small]
+
+
+def test_the_import_and_later_trainings_print_the_choice_and_the_option(federation):
+    said = []
+    _, spec = imported(federation, Varied(clients=3), said=said)
+    assert (spec.model, spec.x.shape) == ("mobilenet-large", (512, 512, 3))
+    assert said[0].startswith("Model mobilenet-large, because the scenes vary (they differ by ")
+    assert "--model mobilenet is quicker" in said[0]
+    note_model(federation, "detection", said.append)
+    assert said[-1] == f"From the import: {said[0]}"
+    assert job(federation)["HyperParameters"]["model"] == "mobilenet-large"
+    assert imported(federation, Photographs(3))[1].model == "mobilenet", "no version has the earlier one"
+
+
+def test_only_training_pictures_choose_the_model():
+    class Mixed(Photographs):
+        def __iter__(self):
+            for alike, varied in zip(super().__iter__(), Varied(has_validation=True), strict=True):
+                yield varied if alike.held_out or alike.validation else alike
+
+    assert PictureSource(TASK, Mixed(has_validation=True), HoldOut()).fit(TASK).x.shape == (320, 320, 3)
+
+
+def test_a_task_with_versions_keeps_their_model_for_its_classes(federation):
+    said = []
+    publish(federation, imported(federation, Photographs(3))[1])
+    assert imported(federation, Varied(("cell", "new"), clients=3), said=said)[1].model == "mobilenet"
+    assert said[0].startswith("Model mobilenet, because version 1 has it. --model mobilenet-large would suit")
+    assert imported(federation, Varied(("fish",), clients=3))[1].model == "mobilenet-large"
+
+
+def test_a_version_of_the_other_model_is_refused_as_a_base_with_the_remedy(federation):
+    publish(federation, imported(federation, Photographs(3))[1])
+    publish(federation, imported(federation, Photographs(3), "mobilenet-large")[1], 2)
+    with pytest.raises(InvalidRunInput, match=r"of model mobilenet, .* is mobilenet-large: .* --model mobilenet`"):
+        job(federation, base_version=1)
+    assert job(federation, base_version=2)["InputDataConfig"][-1]["ChannelName"] == "base"
+
+
+def test_with_public_classes_the_pictures_do_not_choose_the_model(federation):
+    said = []
+    assert imported(federation, Varied(clients=3), said=said, is_public=True)[1].model == "mobilenet"
+    assert "--model mobilenet-large would suit" in said[0]
+
+
+def test_a_build_names_the_option_or_the_import_for_the_large_model(federation, tmp_path, monkeypatch):
+    monkeypatch.setattr("edgetrain.tasks.compiler.building.keep_program", lambda *_, **__: None)
+    said = []
+    settings = {"folder": tmp_path, "note": said.append}
+    assert build_task(federation, TASK, "detection", model=None, classes="a,b", **settings).model == "mobilenet"
+    assert said[0].endswith("add --model mobilenet-large.")
+    imported(federation, Photographs(2))
+    refused = build_task(federation, TASK, "detection", model="mobilenet-large", **settings).not_uploaded
+    assert "data import --task detection --coco FILE --images DIR --model mobilenet-large`" in refused
+
+
+@pytest.mark.parametrize(("given", "epochs"), [({}, 10), ({"epochs": 3}, 3)])
+def test_the_epochs_of_a_job_follow_from_the_number_of_pictures(federation, monkeypatch, given, epochs):
+    large = type(TASK.with_model("mobilenet-large")).training_defaults
+    monkeypatch.setitem(vars(large), "examples_seen", 50)
+    imported(federation, Varied(clients=3))  # five to train on
+    request = job(federation, **given)
+    assert request["HyperParameters"]["epochs"] == str(epochs)
+    assert job(federation, **given) == request
 
 
 def test_no_object_becomes_background(federation):
@@ -126,7 +212,8 @@ def test_a_job_on_data_of_the_small_network_is_as_before(federation):
     assert wanted.items() <= job(federation)["HyperParameters"].items()
 
 
-def test_another_model_than_the_imported_one_is_refused_with_the_remedy(federation):
+@pytest.mark.parametrize("model", ["centrenet", "mobilenet-large"])
+def test_another_model_than_the_imported_one_is_refused_with_the_remedy(federation, model):
     imported(federation, Photographs())
-    with pytest.raises(InvalidRunInput, match=r"expected 'mobilenet'.* data import .* --model centrenet`"):
-        job(federation, model="centrenet")
+    with pytest.raises(InvalidRunInput, match=rf"expected 'mobilenet'.* data import .* --model {model}`"):
+        job(federation, model=model)

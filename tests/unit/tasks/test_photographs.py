@@ -51,7 +51,9 @@ def federated(tmp_path_factory):
     """Return the folder and the result of a short run with the default settings: three cameras with twelve pictures each."""
     folder, task = tmp_path_factory.mktemp("coins"), get_task("detection")
     source = DataOptions(yolo=write_set(folder / "set"), clients=3).data(task, 0)
-    return folder / "run", edgetrain.simulate(task, data=source, rounds=20, folder=folder / "run", processes=1)
+    return folder / "run", edgetrain.simulate(
+        task, data=source, model="mobilenet", rounds=20, folder=folder / "run", processes=1
+    )
 
 
 def test_a_few_dozen_photographs_give_a_good_detector(federated):

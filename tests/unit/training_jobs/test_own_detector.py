@@ -35,7 +35,7 @@ from edgetrain.tasks.builtin.photographs import PhotographDetection
 
 class Coins(PhotographDetection):
     name, x = "coins", TensorSpec(name="x", shape=(SIDE, SIDE, 3))
-    training_defaults = TrainingDefaults(epochs=3, batch_size=4, learning_rate=0.01, patience=0, mirror=True)
+    training_defaults = TrainingDefaults(epochs=9, examples_seen=72, batch_size=4, learning_rate=0.01, patience=0, mirror=True)
 
     def models(self):
         from keras import Sequential, layers
@@ -89,7 +89,8 @@ def test_it_trains_with_its_own_defaults_and_computes_each_feature_once(own, mon
     assert len(computed) == len(set(computed)) > 18 + 2 + 4
     printed = capsys.readouterr().out
     assert "18 examples to train on, 2 to validate, 4 to test" in printed
-    assert "kept epoch=3 " in printed
+    assert "kept epoch=4 " in printed
+    assert "Epochs: 4. By default a training sees about 72 examples, in 4 to 9 epochs: 4 for these 18." in printed
     assert own.trained.history[-1]["validation_loss"] < own.trained.history[0]["validation_loss"]
     assert own.trained.hyperparameters["batch_size"] == 4
     assert "constant_ap50" in own.metrics

@@ -1,0 +1,102 @@
+"""The rule that chooses between the two pretrained detectors, from figures of the training pictures.
+
+The small one is enough only for two kinds of data. In doubt the rule takes the large one, which costs time, but no accuracy.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, Self
+
+import numpy as np
+import numpy.typing as npt
+
+PRETRAINED: Final = "mobilenet"
+LARGE: Final = "mobilenet-large"
+#: The entry of a data set's source which says why its pictures were scaled for their model.
+MODEL_REASON: Final = "model_reason"
+WITHOUT_PICTURES: Final = (
+    f"Model {PRETRAINED}, because there are no pictures to choose by. It suits a fixed camera, or one class of large objects; "
+    f"for varied scenes or tiny objects, add --model {LARGE}."
+)
+
+#: Side of the thumbnails that are compared. At this size moving objects matter little, and the scene's layout and colours remain.
+THUMBNAIL: Final = 8
+#: Scenes look alike up to this difference. A microscope has 0.05, and sets of snapshots have 0.25 to 0.5.
+ALIKE: Final = 0.10
+#: An object's size is the square root of its share of the picture. Tiny: two cells of the small model's map. Big: COCO's 96 pixels of 320.
+TINY: Final = 0.05
+BIG: Final = 0.30
+#: The most classes for the small model's head of 32 channels.
+FEW_CLASSES: Final = 16
+
+
+@dataclass(frozen=True)
+class Survey:
+    """Figures of a set's training pictures.
+
+    Three quarters of the thumbnails differ from their median by at most `difference`, as a fraction of their brightness. Nine tenths of
+    the objects have at least this `size`.
+    """
+
+    difference: float
+    size: float
+    classes: int
+
+    @classmethod
+    def of(cls, thumbnails: npt.NDArray[np.uint8], areas: Sequence[float], classes: int) -> Self:
+        """Measure thumbnails [n, height, width, 3], and the areas of objects as fractions of their pictures."""
+        lit = thumbnails / np.maximum(thumbnails.mean((1, 2, 3), keepdims=True), 1)  # the light may change
+        differences = np.abs(lit - np.median(lit, 0)).mean((1, 2, 3))
+        difference, size = np.quantile(differences, 0.75), np.sqrt(np.quantile(areas, 0.1))
+        return cls(round(float(difference), 3), round(float(size), 3), classes)
+
+
+@dataclass(frozen=True)
+class ModelChoice:
+    """A model, and the sentences that give the reason and name the option for the other one."""
+
+    model: str
+    reason: str
+
+
+def choose(survey: Survey) -> ModelChoice:
+    """Return the model that suits these pictures."""
+    model, why = _suited(survey)
+    other = f"--model {LARGE} is slower, and can be more accurate"
+    if model == LARGE:
+        other = f"--model {PRETRAINED} is quicker, and usually much less accurate on such pictures"
+    return ModelChoice(model, f"Model {model}, because {why}. {other}.")
+
+
+def keep(model: str, why: str, survey: Survey) -> ModelChoice:
+    """Return a model that the pictures must not change, for the reason `why`, with the one that would suit them."""
+    suited, because = _suited(survey)
+    advice = "It also suits the pictures" if suited == model else f"--model {suited} would suit the pictures better"
+    return ModelChoice(model, f"Model {model}, because {why}. {advice}: {because}.")
+
+
+def _suited(survey: Survey) -> tuple[str, str]:
+    is_alike = survey.difference <= ALIKE
+    differ = f"they differ by {_percent(survey.difference)}; the limit is {_percent(ALIKE)}"
+    scenes = f"the scenes {'look alike' if is_alike else 'vary'} ({differ})"
+
+    def sizes(limit: float) -> str:
+        return (
+            f"the smallest tenth span up to {_percent(survey.size)} of a picture's side; the limit is {_percent(limit)}"
+        )
+
+    if is_alike and survey.size < TINY:
+        return LARGE, f"many objects are tiny ({sizes(TINY)})"
+    if is_alike and survey.classes > FEW_CLASSES:
+        return LARGE, f"there are {survey.classes} classes (the limit is {FEW_CLASSES})"
+    if is_alike:
+        return PRETRAINED, f"{scenes} and few objects are tiny ({sizes(TINY)})"
+    if survey.classes > 1:
+        return LARGE, f"{scenes} and there are {survey.classes} classes"
+    if survey.size < BIG:
+        return LARGE, f"{scenes} and not all objects are large ({sizes(BIG)})"
+    return PRETRAINED, f"there is one class, and its objects are large ({sizes(BIG)})"
+
+
+def _percent(fraction: float) -> str:
+    return f"{100 * fraction:.3g} %"
