@@ -59,7 +59,7 @@ PART_BYTES: Final = 16 * MIB
 # (edgetrain.runtime.features).
 KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
-JOB_FEATURES_BYTES: Final = 1024 * 1024 * MIB  # a training job may use its disk
+JOB_FEATURES_BYTES: Final = 16 * 1024 * MIB  # on disk, for the training examples of a training job
 # A training job's pictures together with their fixed views, whose features it caches (training_jobs.batches).
 FIXED_VIEWS_BYTES: Final = 1024 * MIB
 

@@ -30,6 +30,8 @@ Array = npt.NDArray[Any]
 FILE_MODES = ("File", "FastFile")
 #: The folder to which an import writes pictures (`edgetrain.keys.pictures_prefix`). Otherwise they are next to the COCO file.
 PICTURES = "pictures"
+#: So that the pictures of a large client are not in memory twice.
+DECODED_AT_ONCE = 64
 
 
 @dataclass(frozen=True)
@@ -135,7 +137,9 @@ def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     y = np.concatenate([part.y for part in parts])
     x, begin = np.empty((len(y), *task.x.shape), np.uint8), 0
     for part in parts:
-        x[begin : begin + len(part.y)], begin = part.x[:], begin + len(part.y)
+        for first in range(0, len(part.y), DECODED_AT_ONCE):
+            some = part.x[first : first + DECODED_AT_ONCE]
+            x[begin : begin + len(some)], begin = some, begin + len(some)
     whose = [part.client for part in parts for _ in part.y]
     corrected = tuple(number for number, client in enumerate(whose) if client == keys.FEEDBACK_CAMERA)
     return Channel(x, y, collection.labels, corrected)

@@ -2,8 +2,9 @@
 
 import math
 import os
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import partial
 from typing import Any, Final
 
 import numpy as np
@@ -97,7 +98,8 @@ class Learner:
         # One picture is enough work for a call, and fills a batch of any size without a remainder.
         called = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
         front = None if halves is None else _interpreter(halves.front, called)
-        self._trained, self._measured = (Features(front, called, limits.JOB_FEATURES_BYTES) for _ in range(2))
+        self._trained, self._measured = Features(front, called, limits.JOB_FEATURES_BYTES), Features(front, called)
+        self._infer = tf.function(partial(self._head, training=False))
         #: The features and the labels of all fixed views of the training examples.
         self._fixed: tuple[Seen, Array] | None = None
 
@@ -182,10 +184,11 @@ class Learner:
         return {f"{part}_{name}": value for name, value in scores.items()}
 
     def answers(self, x: Array) -> Array:
-        """Return the model's answers. Layers are called one by one: a graph for inference gets some slopes of LeakyReLU wrong."""
+        """Return the model's answers."""
         seen, size = self._measured.of(x), self._wanted.batch_size
         batches = (seen(rows).astype(np.float32) for rows in _filled(len(x), size).reshape(-1, size))
-        return np.concatenate([np.asarray(self._head(batch, training=False)) for batch in batches])[: len(x)]
+        with _unfused():
+            return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
 
     def _counted(self, x: Array) -> Array | None:
         """Return which labels are not padding, or None if the model masks nothing."""
@@ -226,6 +229,19 @@ class Learner:
 
     def _variables(self) -> list[Any]:
         return [*self._head.variables, *self._head.optimizer.variables]
+
+
+@contextmanager
+def _unfused() -> Iterator[None]:
+    """Keep TensorFlow from fusing the operators of graphs: with oneDNN, it gets some slopes of LeakyReLU wrong."""
+    import tensorflow as tf
+
+    before = tf.config.optimizer.get_experimental_options().get("remapping")
+    tf.config.optimizer.set_experimental_options({"remapping": False})
+    try:
+        yield
+    finally:
+        tf.config.optimizer.set_experimental_options({"remapping": before})
 
 
 def _mean(values: Array, counted: Array | None) -> float:

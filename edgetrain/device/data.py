@@ -12,6 +12,7 @@ from edgetrain.datasets.one_client import ClientExamples, for_the_owner
 from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, contents_of, own_test_set
+from edgetrain.device.memory import usable_memory
 from edgetrain.errors import DataFileInvalid
 from edgetrain.owner.data import as_setting, examples_in, folder_of
 from edgetrain.text.folders import files_below
@@ -19,6 +20,8 @@ from edgetrain.text.printable import shortened
 from edgetrain.text.remarks import Remarks
 
 OWNER: Final = "device"
+#: Pictures are in memory twice while some are held out, or their folder is read again.
+COPIES: Final = 2
 
 
 def as_in_a_policy(name: str, value: str) -> str:
@@ -98,6 +101,7 @@ class DataFolder:
         self._folder = folder
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
+        self._check_room(folder, spec)
         read = examples_in(folder, spec, self._settings, self._words)
         self._decoded.forget_unused()
         if len(read.test_x) and self._settings.test_share not in (0, SiteData().test_share):
@@ -110,6 +114,15 @@ class DataFolder:
         self._read, self._count = (spec, read), len(read.x)
         self._tell(read.notes)
         return read
+
+    def _check_room(self, folder: Folder, spec: TaskSpec) -> None:
+        """Refuse a detector's pictures before they are decoded, if the system would end the program for them."""
+        most = usable_memory() // (COPIES * spec.x.size)
+        if spec.kind == "detection" and len(folder.pictures) > most:
+            raise DataFileInvalid(
+                f"{self._path} has {len(folder.pictures):,} pictures: expected at most {most:,}, which fit into this device's memory "
+                f"for model {spec.model}; move some to another folder"
+            )
 
     def _counted(self, folder: Folder) -> int:
         """Return the number of examples in the most likely format."""

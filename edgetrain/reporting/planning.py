@@ -35,8 +35,9 @@ from edgetrain.support.function_memory import FunctionMemory
 
 #: Number of recent runs that an estimate is based on, and of rounds in each.
 RUNS, ROUNDS = 8, 20
-#: Number of examples for measuring the training time if the task has no finished run.
+#: Number of examples for measuring the training time if the task has no finished run, and the most numbers in all of them.
 MEASURED_EXAMPLES: Final = 64
+MEASURED_NUMBERS: Final = 2**24
 #: Number of steps on all of them, if examples are protected.
 MEASURED_STEPS: Final = 4
 #: The most passes or steps, and the most seconds, of a measurement on generated examples, for which a request to the API waits.
@@ -273,12 +274,16 @@ def _measured(
     files = [file_of(program, name) for name in (keys.PROGRAM_FILE, keys.WEIGHTS_FILE)]
     body, base = (read_verified(stores.models, entry.key, entry.sha256) for entry in files)
     examples = _generated(spec) if test is None else weights.views(read_verified(stores.data, test.key, test.sha256))
-    few = {name: array[:MEASURED_EXAMPLES] for name, array in examples.items()}
+    few = {name: array[: _measured_examples(spec)] for name, array in examples.items()}
     trainer, rng = TrainingProgram(body, spec), np.random.default_rng(0)
     x, y = few["x"], {tensor.name: few[tensor.name] for tensor in spec.y}
     if settings.example_privacy is not None:  # with a share of so few examples, the noise would take most of the time
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
+    if settings.views:
+        # Each view needs the frozen layers, as a picture does in its first pass. The API's function has no Pillow to make any.
+        one_pass = {"epochs": 1, "steps": None if settings.example_privacy is None else 1}
+        settings = settings.model_copy(update={"views": False, **one_pass})
     deadline = None
     if test is None:
         brief = {
@@ -294,11 +299,15 @@ def _measured(
     return (time.perf_counter() - began) / examples_trained(len(x), settings)
 
 
+def _measured_examples(spec: TaskSpec) -> int:
+    return min(MEASURED_EXAMPLES, max(spec.program_batch, MEASURED_NUMBERS // spec.x.size))
+
+
 def _generated(spec: TaskSpec) -> dict[str, Any]:
     """Return valid examples of the task's shapes. Inputs are below 1, so they can be indexes; the first class is 0, and weights are 1."""
-    label = A_BOX if spec.kind == "detection" else 0
-    x = np.random.default_rng(0).random((MEASURED_EXAMPLES, *spec.x.shape), np.float32)
-    y = {y.name: np.full((MEASURED_EXAMPLES, *y.shape), 1 if at else label, y.dtype) for at, y in enumerate(spec.y)}
+    label, count = A_BOX if spec.kind == "detection" else 0, _measured_examples(spec)
+    x = np.random.default_rng(0).random((count, *spec.x.shape), np.float32)
+    y = {y.name: np.full((count, *y.shape), 1 if at else label, y.dtype) for at, y in enumerate(spec.y)}
     return {"x": x, **y}
 
 

@@ -41,6 +41,10 @@ class Engine(Protocol):
         """Compute learning_rate * the gradients of at most a program batch's mean loss, and return that loss. `draws` is for Dropout."""
         ...
 
+    def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
+        """Return only the loss of `gradients`. Afterwards `gradient` is undefined."""
+        ...
+
     def following(self, rule: Rule) -> AbstractContextManager[None]:
         """Make steps follow a rule, instead of plain SGD."""
         ...

@@ -69,6 +69,10 @@ class LiteRTEngine:
             self._interpreter.invoke()
         return float(self._view[signatures.LOSS]())
 
+    def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
+        """See `Engine`. A program has no signature for the loss alone."""
+        return self.gradients(x, y, 0.0, draws)
+
     @contextmanager
     def following(self, rule: Rule) -> Iterator[None]:
         """See `Engine`."""

@@ -64,6 +64,7 @@ class TrainingProgram:
         self._bytes = program  # LiteRT uses this buffer without copying it
         self._interpreter = load(program)
         infer_batch, answer = check_signatures(self._interpreter, spec)
+        self._answer = answer
         self.classes = classes_of(spec, answer)
         self._check_labels = CHECKS[spec.kind]
         self._engine: Engine = native_engine(spec, engine, answer) or LiteRTEngine(
@@ -180,7 +181,7 @@ class TrainingProgram:
             y[SAMPLE_WEIGHT] = weighting.of(np.arange(len(x)))
         for begin in range(0, len(x), step):
             rows = np.arange(begin, min(begin + step, len(x)))
-            total += len(rows) * self._engine.gradients(seen(rows), _rows(y, rows), 0.0, self._draws)
+            total += len(rows) * self._engine.loss(seen(rows), _rows(y, rows), self._draws)
         return total / len(x)
 
     def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
@@ -196,8 +197,10 @@ class TrainingProgram:
         if self.spec.features is None or not len(x):
             return self._engine.infer(arrays, x)
         seen, step = self._features.of(x), INFERRED_AT_ONCE * self.spec.program_batch
-        parts = np.split(np.arange(len(x)), range(step, len(x), step))
-        return np.concatenate([self._engine.infer(arrays, seen(rows)) for rows in parts])
+        answers = np.empty((len(x), *self._answer), np.float32)
+        for rows in np.split(np.arange(len(x)), range(step, len(x), step)):
+            answers[rows] = self._engine.infer(arrays, seen(rows))
+        return answers
 
     def counted(self, x: Array) -> npt.NDArray[np.bool_] | None:
         """Return which labels of these examples are not padding, [examples, *steps]; None if the model masks nothing."""

@@ -17,7 +17,7 @@ from edgetrain.runtime.native import structures
 from edgetrain.runtime.native.draws import fill_uniform
 from edgetrain.runtime.native.layout import LaidStep, laid_out
 from edgetrain.runtime.native.library import Library
-from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, STORE, UPDATE
+from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, MEASURE, STORE, UPDATE
 from edgetrain.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
 from edgetrain.runtime.steps import Batch, Rule
 
@@ -79,6 +79,10 @@ class NativeEngine:
     def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
         """See `Engine`."""
         return self._learn(self._fill(x, y, draws), STORE, learning_rate)
+
+    def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
+        """See `Engine`."""
+        return self._learn(self._fill(x, y, draws), MEASURE, 0.0)
 
     @contextmanager
     def following(self, rule: Rule) -> Iterator[None]:

@@ -18,7 +18,7 @@ OPERATORS: Final = (
 ACTIVATIONS: Final = (None, "relu", *get_args(PlannedActivation))
 OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
 #: What a pass does with gradients.
-DESCEND, STORE, ACCUMULATE, UPDATE = range(4)
+DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE = range(5)
 
 
 def _fields(kind: Any, names: str) -> list[tuple[str, Any]]:

@@ -78,6 +78,18 @@ def test_classes_of_boxes_are_matched_by_their_names(tmp_path):
         DataFolder(tmp_path, print).examples(spec)
 
 
+def test_pictures_that_do_not_fit_into_the_memory_are_refused_before_they_are_decoded(tmp_path, monkeypatch):
+    KINDS["yolo"].write(tmp_path)
+    spec = site_data.spec_of(KINDS["yolo"].task)
+    needed = 2 * len(EXPECTED) * spec.x.size
+    monkeypatch.setattr("edgetrain.device.data.usable_memory", lambda: needed)
+    assert len(DataFolder(tmp_path, print).examples(spec).x) == len(EXPECTED)
+    monkeypatch.setattr("edgetrain.device.data.usable_memory", lambda: needed - 1)
+    monkeypatch.delattr(pictures, "read_picture")
+    with pytest.raises(DataFileInvalid, match=f"has {len(EXPECTED)} pictures: expected at most {len(EXPECTED) - 1}, "):
+        DataFolder(tmp_path, print).examples(spec)
+
+
 # --- the test set
 
 

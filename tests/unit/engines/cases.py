@@ -61,6 +61,7 @@ def check(engine, case: Case) -> None:
         np.testing.assert_allclose(answers, batch["answers"], rtol=1e-4, atol=1e-5, err_msg=where)
         set_weights(engine, case.weights)
         is_the_loss = partial(isclose, float(batch["loss"]), rel_tol=1e-5, abs_tol=1e-6)
+        assert is_the_loss(engine.loss(x, y, np.random.default_rng(SEED))), f"{where}: loss alone"
         assert is_the_loss(engine.gradients(x, y, RATE, np.random.default_rng(SEED))), f"{where}: loss"
         for i, name in enumerate(case.weights):
             found, what = engine.gradient(i).copy(), f"{where}: gradient of {name}"

@@ -1,5 +1,7 @@
 """The cache of features, with frozen layers that double their input."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 
@@ -43,6 +45,17 @@ def test_features_beyond_the_memory_are_computed_once_too(monkeypatch):
     for x in clients * 3:
         np.testing.assert_array_equal(features.of(x)(np.arange(4)), 2.0 * x)
     assert layers.calls == len(clients)
+
+
+@pytest.mark.parametrize(("most", "free", "on_disk"), [(20, 1000, 20), (1000, 40, 30), (1000, 0, 0)])
+def test_the_cache_keeps_to_its_limits_in_memory_and_on_disk(monkeypatch, most, free, on_disk):
+    monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free * ROW_BYTES))
+    features = Features(Doubling(), FROZEN, most * ROW_BYTES)
+    for count in (2, 50, 60):
+        features.of(pictures(count, count), mirrored=True)(np.arange(2 * count))
+    is_in_memory = features._file.name is None
+    assert (features._file.seek(0, 2) // ROW_BYTES, is_in_memory) == (on_disk or 5, not on_disk)
 
 
 def test_a_full_cache_never_returns_another_clients_features():

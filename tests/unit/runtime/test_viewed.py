@@ -1,5 +1,8 @@
 """A client's training on views, with a tiny detector whose first layer is frozen."""
 
+import sys
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 
@@ -7,8 +10,10 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, TensorSpec
 from edgetrain.detection.views import Views
 from edgetrain.federated.weights import decode
+from edgetrain.reporting import planning
 from edgetrain.runtime.features import Features
 from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.steps import examples_trained
 from edgetrain.tasks.builtin.detection import answer_layer
 from edgetrain.tasks.builtin.photographs import PhotographDetection
 from edgetrain.tasks.compiler.building import build_program
@@ -69,3 +74,15 @@ def test_with_dp_sgd_a_view_shows_only_its_own_example(built, monkeypatch, setti
     calls = spied(monkeypatch, Views, "of")
     trained(built, **settings)
     assert {(len(views.partners), views.mirror) for views, _, _ in calls} == {(partners, "mirror" in settings)}
+
+
+@pytest.mark.parametrize("settings", [{"epochs": 3}, {"steps": 50}, PRIVATE])
+def test_a_plan_times_the_frozen_layers_for_each_example_without_pillow(built, monkeypatch, settings):
+    monkeypatch.setitem(sys.modules, "PIL", None)
+    monkeypatch.setattr(planning, "file_of", lambda _, name: SimpleNamespace(key=name, sha256=""))
+    monkeypatch.setattr(planning, "read_verified", lambda files, key, _: files[key])
+    monkeypatch.setattr(planning, "MEASURED_NUMBERS", 8 * built.spec.x.size)
+    calls, counted = spied(monkeypatch, Features, "_computed"), spied(monkeypatch, planning, "examples_trained")
+    stores = SimpleNamespace(models=built.files)
+    planning._measured(stores, None, None, built.spec, ClientSettings(views=True, **settings))
+    assert sum(len(rows) for _, _, rows in calls) == examples_trained(*counted[0]) == 8

@@ -13,8 +13,8 @@ enum {
 enum { LINEAR, RELU, SIGMOID, TANH, GELU, GELU_TANH, SILU, HARD_SIGMOID, HARD_SILU, ELU, SELU, SOFTPLUS, SOFTSIGN, MISH, RECIPROCAL, NONZERO };
 enum { SOFTMAX, BINARY, SQUARED, ABSOLUTE, HUBER, HINGE, SQUARED_HINGE, CENTRES, REGIONS };
 enum { SGD, MOMENTUM, RMSPROP, ADAM };
-/* What a pass does with gradients: add them to the weights, store them, add them to the stored ones, or apply the `Rule`. */
-enum { DESCEND, STORE, ACCUMULATE, UPDATE };
+/* What a pass does with gradients: add them to the weights, store them, add them to the stored ones, apply the `Rule`, or compute none. */
+enum { DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE };
 enum { MOST_SOURCES = 8 };
 
 /* A vector is an image of one pixel, a series one of height 1. */

@@ -18,7 +18,7 @@ double learn(Network *net, int batch) {
     answer(net, batch);
     const double loss = mean_loss(net, last, batch);
     for (Node *node = input; node <= last; node++) node->has_due = 0;
-    for (Node *node = last; node > input; node--) if (node->learns) node->operator->backward(net, node, batch);
+    for (Node *node = last; node > input && net->mode != MEASURE; node--) if (node->learns) node->operator->backward(net, node, batch);
     input->result -= net->first * input->size;
     return loss;
 }
