@@ -15,6 +15,7 @@ from edgetrain.device.api import DeviceApi
 from edgetrain.device.choice import Choice
 from edgetrain.device.keeping import Keeper
 from edgetrain.device.models import Models
+from edgetrain.device.own_model import OwnModel
 from edgetrain.device.queue import Queue, Sighting
 from edgetrain.errors import ApiRefused, ApiUnavailable, ModelDiverged, ReleaseRefused, UsageError
 from edgetrain.prediction.answers import Answers
@@ -43,7 +44,7 @@ class Device:
         *,
         task: str,
         api: DeviceApi,
-        models: Models,
+        models: Models | OwnModel,
         queue: Queue,
         choice: Choice,
         say: Callable[[str], None],

@@ -43,6 +43,20 @@ class Running:
     predictor: Predictor
     doubts: Doubts
 
+    def answer(self, inputs: Inputs) -> tuple[int, Answers, tuple[Detection, ...]]:
+        """Return the version, its answers, and the doubtful detections in the first picture.
+
+        Raises:
+            InputInvalid: an instance is invalid.
+            ModelDiverged: the model failed; its cause is the model's own error.
+        """
+        try:
+            return self.version, *self.doubts.answer(self.predictor, inputs)
+        except InputInvalid:
+            raise
+        except (EdgetrainError, RuntimeError, ValueError, MemoryError) as error:
+            raise ModelDiverged(f"version {self.version} failed: {error}") from error
+
 
 class Models:
     """The versions of one task. One thread may update them while another asks for predictions."""
@@ -141,16 +155,15 @@ class Models:
         if running is None:
             return None
         try:
-            answers, doubtful = running.doubts.answer(running.predictor, inputs)
-        except InputInvalid:
-            raise
-        except (EdgetrainError, RuntimeError, ValueError, MemoryError) as error:
+            answer = running.answer(inputs)
+        except ModelDiverged as failure:
+            error = failure.__cause__
             if len(inputs) == 1:
                 # The reason is sent to the API, and the messages of other models may describe their input.
                 self._erred(running, type(error).__name__ if running.predictor.detector is None else str(error))
-            raise ModelDiverged(f"version {running.version} failed: {error}") from error
+            raise
         self._proved(running, len(inputs))
-        return running.version, answers, doubtful
+        return answer
 
     def close(self) -> None:
         """Record a regular end of the program, so that it does not count against a version on trial."""

@@ -23,6 +23,7 @@ from edgetrain.device.kept_apart import claim_for_training, mark, require_outsid
 from edgetrain.device.ledger import has_spent
 from edgetrain.device.machine import Machine
 from edgetrain.device.models import Models
+from edgetrain.device.own_model import OwnModel
 from edgetrain.device.queue import Queue
 from edgetrain.device.running import Pauses
 from edgetrain.device.scenes import Scenes
@@ -44,8 +45,11 @@ def open_device(
     http: Http,
     say: Callable[[str], None],
     keep: KeepOptions | None = None,
+    model: OwnModel | None = None,
 ) -> Iterator[Device]:
     """Open the device in `folder` for one task. `send` selects the pictures to send (`Choice.of`), `api` overrides the API's URL.
+
+    With a `model`, the device runs that one, and follows no roll-out.
 
     Raises:
         UsageError: a setting is invalid, or the task already runs from this folder.
@@ -60,7 +64,7 @@ def open_device(
         if keep is not None:
             require_outside_training(keep.folder, folder / "training")
             keeper = _keeper(keep, own, locks, say)
-        models = Models(own, task, identity.publisher, load_tested, disk)
+        models = model or Models(own, task, identity.publisher, load_tested, disk)
         try:
             yield Device(
                 task=task,

@@ -20,9 +20,10 @@ SHARE, LEAST = 0.01, 1e-3
 WIDEST: Final = 1e6
 
 
-def self_test_of(model: bytes, spec: TaskSpec) -> bytes | None:
+def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | None:
     """Return the `self_test.json` of a `model.tflite`. Its input is made up, so it says nothing about any client's data.
 
+    `share` is its tolerance, relative to the answer's largest number.
     None: the model has no finite answer to any of the inputs. It will then fail `load_tested`, too.
 
     Raises:
@@ -41,7 +42,7 @@ def self_test_of(model: bytes, spec: TaskSpec) -> bytes | None:
         output=output,
         every=every,
         answer=tuple(float(f"{number:.6g}") for number in answer[::every]),
-        tolerance=float(f"{max(SHARE * np.abs(answer).max(), LEAST):.2g}"),
+        tolerance=float(f"{max(share * np.abs(answer).max(), LEAST):.2g}"),
     )
     return test.model_dump_json().encode()
 

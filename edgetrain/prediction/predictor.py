@@ -39,21 +39,24 @@ class Predictor:
     `detector` is set if it finds objects, and `form` if it takes rows.
     """
 
-    def __init__(self, folder: Path, threads: int = 1) -> None:
-        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`.
+    def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
+        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`. For `delegate` see `FrozenModel`.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
         """
         self.form: Form | None = None
-        self.detector = Detector(folder, threads) if (folder / keys.DETECTOR_FILE).exists() else None
+        self.detector = Detector(folder, threads, delegate) if (folder / keys.DETECTOR_FILE).exists() else None
         if self.detector is not None:
             self.interface, self.model = interface_of(self.detector.spec), self.detector.model
             return
         spec = _read_spec(folder / keys.SPEC_FILE)
         if spec.kind == "detection":
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
-        self.interface, self.model = interface_of(spec), FrozenModel(folder / keys.MODEL_FILE, threads)
+        self.interface, self.model = (
+            interface_of(spec),
+            FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate),
+        )
         if math.prod(self.model.shape) != spec.x.size:
             raise ProgramInvalid(
                 f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, as {keys.SPEC_FILE} says"

@@ -47,14 +47,14 @@ def golden_test(folder: Path, picture: str) -> GoldenTest:
     return GoldenTest(picture=picture, detections=rows, score_tolerance=tolerance)
 
 
-def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1) -> Predictor:
+def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, delegate: str | None = None) -> Predictor:
     """Load the version in `folder` and run its tests. Without any it must at least return finite numbers.
 
     Raises:
         SelfTestFailed: it cannot be loaded, or its answers differ; the message says how.
     """
     try:
-        predictor = Predictor(folder, threads)
+        predictor = Predictor(folder, threads, delegate)
         model, file = predictor.model, folder / keys.SELF_TEST_FILE
         if file.exists():
             _check_answer(model, SelfTest.model_validate_json(file.read_bytes()))

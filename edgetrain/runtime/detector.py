@@ -11,6 +11,7 @@ from pydantic import ValidationError
 from edgetrain import keys
 from edgetrain.contracts import DetectorSpec
 from edgetrain.detection.anchors import ssd_anchors
+from edgetrain.detection.centres import NO_CENTRE
 from edgetrain.detection.detections import Detection, detections_of
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.frozen_model import FrozenModel
@@ -22,21 +23,22 @@ Rgb = npt.NDArray[np.uint8]
 class Detector:
     """A published detector: `model.tflite` with its `detector.json`. Not thread-safe."""
 
-    def __init__(self, folder: Path, threads: int = 1) -> None:
+    def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
         """Load the files of `folder`. LiteRT maps the model's file into memory, so several detectors of a folder share it.
+
+        The model's input and outputs may be quantised. For `delegate` see `FrozenModel`.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
         """
         self.spec = _read_spec(folder / keys.DETECTOR_FILE)
         wanted = self.spec.input
-        self.model = FrozenModel(folder / keys.MODEL_FILE, threads)
+        self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
         self._interpreter = self.model.interpreter
         #: Pixel value -> the model's input value.
-        self._levels = (np.arange(LEVELS) * wanted.scale + wanted.offset).astype(np.float32)
+        self._levels = self.model.encoded(np.arange(LEVELS) * wanted.scale + wanted.offset)
         self._anchors = ssd_anchors(self.spec.decoder.anchors, wanted.height, wanted.width)
-        self._input: Callable[[], npt.NDArray[np.float32]]
-        self._input, self._outputs = self._check(folder / keys.MODEL_FILE)
+        self._input = self._check(folder / keys.MODEL_FILE)
 
     def detect(
         self, rgb: Rgb, *, min_score: float | None = None, max_detections: int | None = None
@@ -50,7 +52,8 @@ class Detector:
         """
         self._input()[0] = self._levels[self._scaled(rgb)]
         self._interpreter.invoke()
-        outputs = {name: self._interpreter.get_tensor(index)[0] for name, index in self._outputs.items()}
+        boxes, logits = self.spec.decoder.boxes, self.spec.decoder.logits
+        outputs = {boxes: self.model.read(boxes), logits: self.model.read(logits, lowest=NO_CENTRE)}
         return detections_of(outputs, self._anchors, self.spec, min_score=min_score, max_detections=max_detections)
 
     def _scaled(self, rgb: Rgb) -> Rgb:
@@ -61,8 +64,8 @@ class Detector:
 
         return resize(rgb, wanted.height, wanted.width)
 
-    def _check(self, file: Path) -> tuple[Callable[[], Any], dict[str, int]]:
-        """Check the model's inputs and outputs against the spec; return a view of the input, and name -> index of the outputs."""
+    def _check(self, file: Path) -> Callable[[], Any]:
+        """Check the model's inputs and outputs against the spec; return a view of the input."""
         decoder, labels = self.spec.decoder, len(self.spec.labels)
         count = len(self._anchors)
         inputs, outputs = self._interpreter.get_input_details(), self._interpreter.get_output_details()
@@ -74,8 +77,8 @@ class Detector:
         }
         if len(inputs) != 1 or any(tensors.get(name) != kind for name, kind in expected.items()):
             raise ProgramInvalid(f"{file} has the inputs and outputs {tensors}: expected {expected}")
-        indices = {output["name"]: output["index"] for output in outputs if output["name"] in expected}
-        return self._interpreter.tensor(inputs[0]["index"]), indices
+        view: Callable[[], Any] = self._interpreter.tensor(inputs[0]["index"])
+        return view
 
 
 def _read_spec(file: Path) -> DetectorSpec:
@@ -90,5 +93,6 @@ def _read_spec(file: Path) -> DetectorSpec:
 
 
 def _kind(detail: Any) -> tuple[str, list[int]]:
-    """Return a tensor's dtype and shape."""
-    return np.dtype(detail["dtype"]).name, [int(extent) for extent in detail["shape"]]
+    """Return a tensor's dtype and shape. A quantised one stands for float32."""
+    kind = np.float32 if detail["quantization"][0] else detail["dtype"]
+    return np.dtype(kind).name, [int(extent) for extent in detail["shape"]]

@@ -149,6 +149,22 @@ def run(
     resume: Annotated[
         bool, typer.Option("--resume", help="Skip what earlier starts with this option have answered in a folder.")
     ] = False,
+    model: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="Run this folder of `models download`, such as an int8 detector, in place of the version that is rolled out.",
+            show_default=False,
+        ),
+    ] = None,
+    delegate: Annotated[
+        str | None,
+        typer.Option(
+            metavar="LIBRARY",
+            help="Run --model on an accelerator, with this LiteRT delegate, such as libedgetpu.so.1. No accelerator was tried.",
+            show_default=False,
+        ),
+    ] = None,
     api: Api = None,
     send: Annotated[
         str | None,
@@ -204,10 +220,16 @@ def run(
     from edgetrain.device.background import Background
     from edgetrain.device.http import UrllibHttp
     from edgetrain.device.keeping import KeepOptions
+    from edgetrain.device.own_model import OwnModel
     from edgetrain.device.running import Pauses, Runner
     from edgetrain.device.sources import source_of
     from edgetrain.device.starting import open_device, open_training
 
+    if delegate is not None and model is None:
+        raise UsageError(
+            "--delegate is for a downloaded model: add --model DIR, the folder of `models download --format int8`"
+        )
+    own = None if model is None else OwnModel(model, task, delegate)
     home, say = _folder(folder), console.note
     source = source_of(
         camera=camera,
@@ -240,7 +262,7 @@ def run(
                 say=say,
             )
             take_part = opened.enter_context(training)
-        with open_device(home, task, send=send, api=api, http=UrllibHttp(), say=say, keep=kept) as device:
+        with open_device(home, task, send=send, api=api, http=UrllibHttp(), say=say, keep=kept, model=own) as device:
             runner = Runner(device, source, pauses=Pauses(every), tell=console.emit_line, say=say)
             if once:
                 with signals_interrupt():

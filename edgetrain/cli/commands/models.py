@@ -9,7 +9,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.commands import import_pretrained, promote, rollout
-from edgetrain.cli.display import scores
+from edgetrain.cli.display import int8, scores
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import TaskArgument, VersionOption
 from edgetrain.errors import DataInvalid
@@ -25,6 +25,7 @@ class Format(StrEnum):
     FILES = "files"
     KERAS = "keras"
     ONNX = "onnx"
+    INT8 = "int8"
 
 
 group = new_group("List, show, download, verify and promote models.")
@@ -114,9 +115,18 @@ def download(
         Format,
         typer.Option(
             "--format",
-            help="`keras`: add model.keras, for `keras.models.load_model`. `onnx`: add model.onnx, for ONNX runtimes.",
+            help="`keras`: add model.keras, for `keras.models.load_model`. `onnx`: add model.onnx, for ONNX runtimes. "
+            "`int8`: a detector whose model.tflite computes only with integers, for accelerators.",
         ),
     ] = Format.FILES,
+    pictures: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="Calibrate int8 on this folder's pictures, and measure it if they have boxes.",
+            show_default="the task's data",
+        ),
+    ] = None,
     client: Annotated[
         str | None, typer.Option(help="Download this client's own model of a personalised run.", show_default=False)
     ] = None,
@@ -124,13 +134,17 @@ def download(
     as_json: bool,
 ) -> None:
     """Download a version, and check every file against the manifest."""
-    done = deployment.models.download(task, out, version=version, format=format_.value, client=client)
+    done = deployment.models.download(
+        task, out, version=version, format=format_.value, client=client, pictures=pictures
+    )
     if as_json:
         console.emit(done)
         return
     console.result(
         f"{done.task} version {done.version} is in {out or Path('models', done.task, Path(done.folder).name)}"
     )
+    if done.int8 is not None:
+        int8.show(done.int8)
 
 
 @group.command()

@@ -8,7 +8,7 @@ from safetensors.numpy import load
 
 from edgetrain.errors import PackageMissing
 from edgetrain.tasks.detr.description import REPOSITORY, REVISION, WEIGHTS, WEIGHTS_BYTES, WEIGHTS_SHA256
-from edgetrain.tasks.detr.graph import Array
+from edgetrain.tasks.model_writer import Array
 
 
 def read_weights(folder: Path, say: Callable[[str], None]) -> dict[str, Array]:

@@ -37,6 +37,15 @@ class ModelsDocument(Document):
     models: tuple[ModelVersion, ...]
 
 
+class Int8Document(Document):
+    """How a detector was converted to int8, and what it has lost."""
+
+    calibration_pictures: int
+    test_pictures: int = Field(description="Pictures on which both models were measured; 0 if none has boxes.")
+    metrics: dict[str, float] = Field(description="`ap50` and `ap` of the int8 model; empty without test pictures.")
+    float_metrics: dict[str, float] = Field(description="The same of the version's own model.")
+
+
 class DownloadDocument(Document):
     """`edgetrain models download --json`."""
 
@@ -44,6 +53,9 @@ class DownloadDocument(Document):
     version: int
     folder: str
     files: tuple[FileEntry, ...]
+    int8: Int8Document | None = Field(
+        default=None, exclude_if=lambda result: result is None, description="Only for the format `int8`."
+    )
 
 
 class PretrainedDocument(Document):

@@ -53,26 +53,41 @@ class Models:
         folder: str | Path | None = None,
         *,
         version: int | None = None,
-        format: Literal["files", "keras", "onnx"] = "files",  # noqa: A002 (as the command's option)
+        format: Literal["files", "keras", "onnx", "int8"] = "files",  # noqa: A002 (as the command's option)
         client: str | None = None,
+        pictures: str | Path | None = None,
     ) -> "DownloadDocument":
         """Download a version's files into a folder, by default `models/TASK/VERSION`, and check them against its manifest.
 
         The formats `keras` and `onnx` add `model.keras` or `model.onnx`, for which the task has to be known here. With `client`, the
         files have this client's own weights of a personalised run, and the default folder is `models/TASK/VERSION-CLIENT`.
+
+        The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
+        It is calibrated on the task's training pictures, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
         from edgetrain.sdk.models.documents import DownloadDocument
         from edgetrain.sdk.models.registry import download_model
 
-        if format not in ("files", "keras", "onnx"):
+        if format not in ("files", "keras", "onnx", "int8"):
             raise UsageError(
-                f'format is {format!r}: expected files, keras or onnx, as in download("digits", format="onnx")'
+                f'format is {format!r}: expected files, keras, onnx or int8, as in download("digits", format="onnx")'
+            )
+        if pictures is not None and format != "int8":
+            raise UsageError(
+                f"pictures are for calibrating the format int8, and the format is {format}: leave them out, or choose int8"
             )
         manifest = self._find(task, version)
-        if format != "files" and any(file.name == keys.TRAINER_FILE for file in manifest.files):
+        if format in ("keras", "onnx") and any(file.name == keys.TRAINER_FILE for file in manifest.files):
             raise UsageError(without_keras(manifest.task))
-        name = str(manifest.version) if client is None else f"{manifest.version}-{client}"
+        name = "-".join(
+            [str(manifest.version), *([] if client is None else [client]), *(["int8"] if format == "int8" else [])]
+        )
         place, files = Path("models", manifest.task, name) if folder is None else from_home(folder), manifest.files
+        if format == "int8":
+            from edgetrain.sdk.models.int8_download import download_int8
+
+            own, note = None if pictures is None else from_home(pictures), self._session.reporter.note
+            return download_int8(self._session.federation, manifest, place, pictures=own, client=client, note=note)
         if client is None:
             download_model(self._session.federation, manifest, place)
         else:

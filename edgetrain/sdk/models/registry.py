@@ -1,7 +1,7 @@
 """Lists, downloads and verifies published models."""
 
 import hashlib
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 from edgetrain import keys
@@ -64,11 +64,26 @@ def download_model(federation: Federation, manifest: Manifest, folder: Path) -> 
     Raises:
         DataInvalid: a file does not match the manifest; it is not written.
     """
+    return write_folder(folder, ((entry.name, _checked(federation, entry)) for entry in manifest.files), manifest)
+
+
+def write_folder(folder: Path, files: Iterable[tuple[str, bytes]], manifest: Manifest | None = None) -> Path:
+    """Write files by name into `folder`, and their manifest last. An earlier manifest goes before the first file changes."""
     folder.mkdir(parents=True, exist_ok=True)
-    for entry in manifest.files:
-        replace_file(folder / entry.name, _checked(federation, entry))
-    replace_file(folder / keys.MANIFEST_FILE, manifest.model_dump_json(indent=2).encode())
+    for name, body in files:
+        (folder / keys.MANIFEST_FILE).unlink(missing_ok=True)
+        replace_file(folder / name, body)
+    if manifest is not None:
+        replace_file(folder / keys.MANIFEST_FILE, manifest.model_dump_json(indent=2).encode())
     return folder
+
+
+def entries_of(files: Mapping[str, bytes]) -> tuple[FileEntry, ...]:
+    """Describe files that are made on this machine, and therefore have no key."""
+    return tuple(
+        FileEntry(name=name, key="", sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+        for name, body in files.items()
+    )
 
 
 def checked_files(federation: Federation, manifest: Manifest, names: Collection[str]) -> dict[str, bytes]:

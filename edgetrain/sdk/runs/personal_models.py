@@ -1,6 +1,5 @@
 """The own models of the clients that functions train in a personalised run. Devices and sites keep theirs."""
 
-import hashlib
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,7 +12,7 @@ from edgetrain.federated.templates import refrozen
 from edgetrain.federated.weights import decode, encode
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.sdk.cloud.federation import Federation
-from edgetrain.sdk.whole_files import replace_file
+from edgetrain.sdk.models.registry import entries_of, write_folder
 from edgetrain.stores.base import ObjectStore, read_verified
 from edgetrain.stores.client_states import ClientStates
 from edgetrain.stores.run_history import last_updates, read_index_of, read_run_record
@@ -76,6 +75,13 @@ def own_files(spec: TaskSpec, weights: Tensors, frozen: bytes | None) -> dict[st
 
 def download_own_model(federation: Federation, manifest: Manifest, client: str, folder: Path) -> tuple[FileEntry, ...]:
     """Write a version's files with a client's own weights, without its manifest. Returns them. Raises as `PersonalModels.weights` does."""
+    files = files_of_client(federation, manifest, client)
+    write_folder(folder, files.items())
+    return entries_of(files)
+
+
+def files_of_client(federation: Federation, manifest: Manifest, client: str) -> dict[str, bytes]:
+    """Return a version's files with a client's own weights. Raises as `PersonalModels.weights` does."""
     if "run_id" not in manifest.lineage:
         raise UsageError(
             f"version {manifest.version} has no models of single clients: expected one from a personalised run"
@@ -86,11 +92,4 @@ def download_own_model(federation: Federation, manifest: Manifest, client: str, 
     }
     spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
     files |= own_files(spec, models.weights(client, spec, decode(files[keys.WEIGHTS_FILE])), files.get(keys.MODEL_FILE))
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / keys.MANIFEST_FILE).unlink(missing_ok=True)  # it would describe other files
-    for name, body in files.items():
-        replace_file(folder / name, body)
-    return tuple(
-        FileEntry(name=name, key="", sha256=hashlib.sha256(body).hexdigest(), size=len(body))
-        for name, body in files.items()
-    )
+    return files

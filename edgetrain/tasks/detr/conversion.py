@@ -8,8 +8,9 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.contracts import DetectorInput, SsdAnchors, SsdDecoder
-from edgetrain.tasks.detr.graph import Array, Graph, Tensor
+from edgetrain.tasks.detr.graph import Graph
 from edgetrain.tasks.detr.network import Network
+from edgetrain.tasks.model_writer import Array, Tensor
 
 BOXES: Final = "boxes"
 LOGITS: Final = "logits"

@@ -10,7 +10,8 @@ from typing import Final
 
 import numpy as np
 
-from edgetrain.tasks.detr.graph import Array, Graph, Tensor
+from edgetrain.tasks.detr.graph import Graph
+from edgetrain.tasks.model_writer import Array, Tensor
 
 BACKBONE: Final = "model.backbone.conv_encoder.model"
 STAGES: Final = 4

@@ -15,9 +15,11 @@ from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.detection.centres import read_answer
 from edgetrain.detection.pictures import resize
 from edgetrain.federated import weights
+from edgetrain.prediction.self_test import load_tested
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.sdk.data.importing import import_task
+from edgetrain.sdk.models.int8_download import download_int8
 from edgetrain.sdk.models.registry import download_model, find_model
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
@@ -74,6 +76,11 @@ def test_a_detector_can_be_served(player: Player, tmp_path: Path) -> None:
     for name, array in answer(tmp_path, x).items():
         np.testing.assert_allclose(array, wanted[name], rtol=1e-3, atol=1e-3, err_msg=name)
     assert len(Detector(tmp_path).detect(rgb, min_score=0.0)) > 0
+    done = download_int8(player.federation, manifest, tmp_path, pictures=None, client=None, note=print).int8
+    assert done is not None
+    assert done.calibration_pictures + done.test_pictures == SCENES
+    boxes = load_tested(tmp_path, None).model.run(x, "boxes")
+    assert 0 < np.median(np.abs(boxes - wanted["boxes"])) < 0.05
 
 
 def test_a_run_promotes_its_result_unless_it_is_worse(player: Player, tmp_path: Path) -> None:

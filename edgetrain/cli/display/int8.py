@@ -1,0 +1,31 @@
+"""Show what a detector has lost by its conversion to int8."""
+
+from typing import TYPE_CHECKING, Final
+
+from edgetrain.cli import console
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.models.documents import Int8Document
+
+NAMES: Final = {"ap50": "AP50", "ap": "AP"}
+#: The loss, in points, that is usual at most.
+USUAL_LOSS: Final = 2
+
+
+def show(result: "Int8Document") -> None:
+    """Print both models' scores, and a warning if int8 has lost more than usual."""
+    if not result.test_pictures:
+        console.note(
+            "Its AP was not measured, because no other pictures have boxes: give --pictures a folder in COCO, VOC or YOLO format."
+        )
+    else:
+        both = {"float": result.float_metrics, "int8": result.metrics}
+        rows = [(name, *(f"{metrics[metric]:.3f}" for metric in NAMES)) for name, metrics in both.items()]
+        console.table((f"{result.test_pictures:,} test pictures", *NAMES.values()), rows, right=(*NAMES.values(),))
+        lost = {name: round(100 * (result.float_metrics[key] - result.metrics[key]), 1) for key, name in NAMES.items()}
+        if much := [f"{points} points of {name}" for name, points in lost.items() if points > USUAL_LOSS]:
+            console.note(
+                f"Warning: int8 loses {' and '.join(much)}, more than {USUAL_LOSS}. Calibrate it on more typical pictures with "
+                "--pictures DIR, or use the float model. On few test pictures, the difference may be chance."
+            )
+    console.note("It was run on this machine's processor: no accelerator was tried.")

@@ -1,0 +1,117 @@
+"""Choose the pictures on which a detector is calibrated for int8, and others on which it is measured: the task's, or those of a folder."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain import keys, limits
+from edgetrain.contracts import ClientData, DataIndex, Manifest, TaskSpec
+from edgetrain.datasets.one_client import described_task
+from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
+from edgetrain.datasets.train_test_split import HoldOut
+from edgetrain.detection.pictures import read_own_picture, resize
+from edgetrain.errors import DataFileInvalid, DataNotFound, PictureInvalid, UsageError
+from edgetrain.federated import weights
+from edgetrain.federated.headers import read_header
+from edgetrain.federated.privacy.origins import PRIVACY
+from edgetrain.stores.base import ObjectStore, find_record, open_verified, read_verified
+from edgetrain.stores.current_task import find_index
+
+Array = npt.NDArray[Any]
+#: The most pictures for calibration.
+CALIBRATION: Final = 100
+REMEDY: Final = "name a folder of typical pictures with --pictures DIR, in Python with pictures=DIR"
+
+
+@dataclass(frozen=True)
+class Pictures:
+    """Pictures for `calibration` in the model's size, and a `test` set with its objects, if any are known. `notes` are the reader's."""
+
+    calibration: Sequence[Array]
+    test: tuple[Array, Array] | None
+    notes: tuple[str, ...] = ()
+
+
+def imported_pictures(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Pictures:
+    """Return training pictures of all clients, and the test set: of the version's data, or else of the task's current ones.
+
+    Raises:
+        UsageError: the version is from a private run.
+        DataNotFound: the cloud has no pictures with the version's classes.
+    """
+    name, lineage = f"version {manifest.version} of task {manifest.task}", manifest.lineage
+    if PRIVACY in lineage or "epsilon" in lineage:
+        raise UsageError(
+            f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' pictures: {REMEDY}"
+        )
+    own = lineage.get("dataset_id")
+    indices = (
+        own and find_record(data, keys.dataset_index(manifest.task, own), DataIndex),
+        find_index(data, manifest.task),
+    )
+    index = next((one for one in indices if one and one.clients and not one.erased and one.labels == spec.labels), None)
+    if index is None:
+        raise DataNotFound(f"the cloud has no pictures of {name}, and int8 is calibrated on some: {REMEDY}")
+    test = weights.decode(read_verified(data, index.test.key, index.test.sha256))
+    calibration = [resize(picture, *spec.x.shape[:2]) for picture in _of_clients(data, index.clients)]
+    return Pictures(calibration, (test["x"], test["y"]) if (test["y"][..., 0] >= 0).any() else None)
+
+
+def own_pictures(path: Path, spec: TaskSpec) -> Pictures:
+    """Return the pictures of a folder. If they have boxes, the test set is the folder's own, or else those not used for calibration.
+
+    Raises:
+        DataFileInvalid: it has no pictures, or a file is invalid.
+    """
+    folder = open_folder(path, FolderOptions(owner="pictures", hold_out=HoldOut(0.0), validates=False))
+    if folder.formats(described_task(spec)):
+        return _with_boxes(folder, spec)
+    if not folder.pictures:
+        raise DataFileInvalid(f"{path} has no pictures: expected JPEG or PNG files, with or without boxes")
+    chosen = [folder.pictures[row] for row in _spread(len(folder.pictures), CALIBRATION)]
+    return Pictures([resize(_read(file), *spec.x.shape[:2]) for file in chosen], None)
+
+
+def _with_boxes(folder: Folder, spec: TaskSpec) -> Pictures:
+    source = folder.source(described_task(spec))
+    parts = {part.split: part for part in source}
+    training = parts.get("train") or next(iter(parts.values()))
+    test, count = parts.get("test") or parts.get("validation") or training, len(training.y)
+    rows = _spread(count, min(CALIBRATION, (count + 1) // 2) if test is training else CALIBRATION)
+    others = np.setdiff1d(np.arange(len(test.y)), rows if test is training else [])
+    others = others[_spread(len(others), max(1, limits.MEASURED_PICTURES_BYTES // spec.x.size))]
+    has_objects = (test.y[others][..., 0] >= 0).any()
+    return Pictures([*training.x[rows]], (test.x[others], test.y[others]) if has_objects else None, (*source.notes,))
+
+
+def _of_clients(data: ObjectStore, clients: Sequence[ClientData]) -> Iterator[Array]:
+    """Yield pictures from all over the clients' examples. Only these are downloaded."""
+    rows, begin = _spread(sum(client.num_examples for client in clients), CALIBRATION), 0
+    for client in clients:
+        own = rows[(rows >= begin) & (rows < begin + client.num_examples)] - begin
+        begin += client.num_examples
+        if not len(own):
+            continue
+        source = open_verified(data, client.key, client.sha256)
+        x = next(tensor for tensor in read_header(source).tensors if tensor.name == "x")
+        for row in own.tolist():
+            picture = np.empty(x.shape[1:], weights.DTYPES[x.dtype])
+            source.read_into(x.begin + row * picture.nbytes, picture.data.cast("B"))
+            yield picture.astype(np.uint8, copy=False)
+
+
+def _read(file: Path) -> Array:
+    try:
+        return read_own_picture(file)
+    except PictureInvalid as error:
+        raise DataFileInvalid(f"{file}: {error}") from error
+
+
+def _spread(count: int, most: int) -> npt.NDArray[np.int64]:
+    """Return up to `most` of the numbers below `count`, at equal distances."""
+    chosen = min(count, most)
+    return np.arange(chosen, dtype=np.int64) * count // max(chosen, 1)

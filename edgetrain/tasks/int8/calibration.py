@@ -1,0 +1,69 @@
+"""Run a float network on pictures, and choose the range that each tensor's 256 levels cover."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from edgetrain.errors import ModelDiverged
+from edgetrain.runtime.frozen_model import FrozenModel
+from edgetrain.tasks.int8.network import Network
+from edgetrain.tasks.model_writer import Array, ModelWriter
+
+#: The logits' lowest level, a score of 0.001. Weaker cells are not objects, so no levels are spent on them.
+LEAST_LOGIT: Final = -7.0
+#: The logits' range ends this far above the highest one seen: neighbours that both reach the end would both be centres.
+HEADROOM: Final = 1.0
+#: Boxes matter only in cells with a logit above this, a score of 0.05, and in each picture's best cell.
+OBJECT_LOGIT: Final = -3.0
+
+
+@dataclass(frozen=True)
+class Observed:
+    """The lowest, the highest and the mean value of each channel of a tensor, in each picture: [pictures, channels]."""
+
+    low: Array
+    high: Array
+    mean: Array
+
+
+def observe(network: Network, pictures: Iterable[Array]) -> dict[int, Observed]:
+    """Return the values of all computed tensors of a rewritten network.
+
+    Raises:
+        ModelDiverged: one is not finite.
+    """
+    rows: dict[int, list[tuple[Array, Array, Array]]] = {}
+    logits, boxes = network.outputs
+    for tensors in _computed(network, pictures):
+        best = tensors[logits].max(axis=-1)
+        tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
+        for number, values in tensors.items():
+            cells = values.reshape(-1, values.shape[-1])
+            rows.setdefault(number, []).append((cells.min(axis=0), cells.max(axis=0), cells.mean(axis=0)))
+    return {number: Observed(*map(np.stack, zip(*own, strict=True))) for number, own in rows.items()}
+
+
+def ranges_of(network: Network, observed: dict[int, Observed]) -> dict[int, tuple[float, float]]:
+    """Return the range of each computed tensor."""
+    ranges = {number: (float(one.low.min()), float(one.high.max())) for number, one in observed.items()}
+    logits = network.outputs[0]
+    ranges[logits] = LEAST_LOGIT, ranges[logits][1] + HEADROOM
+    return ranges
+
+
+def _computed(network: Network, pictures: Iterable[Array]) -> Iterator[dict[int, Array]]:
+    """Yield all computed tensors for each picture."""
+    writer = ModelWriter(str(network.input), network.shapes[network.input])
+    written = {network.input: writer.input}
+    for step in network.steps:
+        inputs = [written.get(number) or writer.stored(network.constants[number]) for number in step.inputs]
+        written[step.output] = writer.apply(step.code, inputs, network.shapes[step.output], step.options)
+    model = FrozenModel(writer.model({str(step.output): written[step.output] for step in network.steps}))
+    for picture in pictures:
+        model.run(picture, str(network.outputs[0]))
+        tensors = {network.input: picture} | {int(name): model.read(name) for name in model.outputs}
+        if not all(np.isfinite(tensors[number]).all() for number in network.outputs):
+            raise ModelDiverged("the detector returned numbers that are not finite, so it cannot be calibrated")
+        yield tensors
