@@ -352,6 +352,11 @@ def reported_round(run_id: str, round_number: int) -> str:
     return evaluated_round(run_id, round_number).replace("/evaluated.json", "/reported.json")
 
 
+def round_quality(run_id: str, round_number: int) -> str:
+    """Return the key of what the score threshold of a run's last detector gives."""
+    return round_prefix(run_id, round_number) + "quality.json"
+
+
 def evaluated_round(run_id: str, round_number: int) -> str:
     return round_prefix(run_id, round_number) + "evaluated.json"
 

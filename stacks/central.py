@@ -42,7 +42,7 @@ LARGE_MB: Final = limits.LAMBDA_NEW_ACCOUNT_MEMORY_MB
 # DataBucket, RunsBucket and ModelsBucket (edgetrain/keys.py makes the keys).
 DATA_POINTER: Final = "datasets/*/current.json"
 DATA_INDEX: Final = "datasets/*/index.json"
-TEST_DATA: Final = "datasets/*/test.safetensors"
+HELD_OUT: Final = ("datasets/*/test.safetensors", "datasets/*/validation.safetensors")
 DATA_SETS: Final = "datasets/*"
 ANNOTATIONS: Final = "datasets/*/instances_*.json"
 MANIFESTS: Final = "datasets/*.manifest"
@@ -82,7 +82,7 @@ STATES: Final[dict[str, StateSpec]] = {
     ),
     "ScoreModel": StateSpec(
         access=Access(
-            data=Objects(reads=(DATA_INDEX, TEST_DATA)),
+            data=Objects(reads=(DATA_INDEX, *HELD_OUT)),
             models=Objects(reads=(ARCHIVES, VERSIONS), lists=(VERSIONS,)),
             runs=Objects(reads=(TRAINING, SCORED), writes=(SCORED,)),
         ),
@@ -111,8 +111,8 @@ STATES: Final[dict[str, StateSpec]] = {
     "FailTraining": StateSpec(access=Access(runs=Objects(reads=(TRAINING, OUTCOME), writes=(OUTCOME,)))),
     "WriteTrainingReport": StateSpec(
         access=Access(
-            # Some pictures of the test set are read by ranges, with the version in the request.
-            data=Objects(reads=(DATA_INDEX, TEST_DATA), reads_versions=(TEST_DATA,)),
+            # Some validation or test pictures are read by ranges, with the version in the request.
+            data=Objects(reads=(DATA_INDEX, *HELD_OUT), reads_versions=HELD_OUT),
             models=Objects(reads=VERSION_FILES),
             runs=Objects(reads=(TRAINING, SCORED, OUTCOME, REPORT), writes=(REPORT,)),
             describes_jobs=True,

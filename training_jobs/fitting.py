@@ -12,10 +12,12 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.centres import MIN_SCORE
+from edgetrain.detection.findings import findings_in, spread_rows
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
-from edgetrain.runtime.metrics.evaluation import thresholds_for
+from edgetrain.runtime.metrics.evaluation import detections_in, thresholds_for
 from edgetrain.tasks.base import COMPILE, Examples, Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.building import licence_files
@@ -38,7 +40,8 @@ Say = Callable[[str], None]
 class Fitted:
     """A trained Keras model with its spec and metrics: those of the test set by their own names, the others as they were printed.
 
-    `min_score` and `doubt_score` are a detector's thresholds, and `licences` are the files with the notices of pretrained layers.
+    `min_score` and `doubt_score` are a detector's thresholds, and `quality` is what they give. `licences` are the files with the notices
+    of pretrained layers.
     """
 
     model: Any
@@ -48,6 +51,7 @@ class Fitted:
     min_score: float = MIN_SCORE
     licences: Mapping[str, bytes] = field(default_factory=dict)
     doubt_score: float | None = None
+    quality: Quality | None = None
 
 
 def fit(
@@ -153,7 +157,7 @@ def fit(
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
         kept.write(state, job.tensors())
     job.restore(kept.tensors_of(state.best))
-    return _finished(job, state, data, validation, say)
+    return _finished(job, state, data, train, validation, say)
 
 
 def _check_tunable(task: Task, name: str) -> None:
@@ -166,8 +170,10 @@ def _check_tunable(task: Task, name: str) -> None:
             )
 
 
-def _finished(job: Learner, state: State, data: Examples, validation: tuple[Array, Array], say: Say) -> Fitted:
-    """Measure the kept weights on the test set, and choose a detector's thresholds."""
+def _finished(
+    job: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], say: Say
+) -> Fitted:
+    """Measure the kept weights on the test set, and choose a detector's thresholds. It was trained on the rows `train`."""
     from edgetrain.tasks.tuning import round_to_half
 
     is_detector, min_score, doubt_score = job.spec.kind == "detection", MIN_SCORE, None
@@ -185,7 +191,25 @@ def _finished(job: Learner, state: State, data: Examples, validation: tuple[Arra
         say(f"score threshold {min_score:g}")
     metrics |= {**state.history[state.best - 1], "epochs": float(state.epoch)}
     licences = licence_files(job.model)
-    return Fitted(job.without_optimiser(), job.spec, metrics, state.history, min_score, licences, doubt_score)
+    quality = _quality(job, data, train, min_score, is_chosen=doubt_score is not None) if is_detector else None
+    return Fitted(job.without_optimiser(), job.spec, metrics, state.history, min_score, licences, doubt_score, quality)
+
+
+def _quality(job: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool) -> Quality:
+    """Return what a detector's threshold gives on the test set, and on some of the rows `train`, without random changes."""
+
+    def findings(x: Array, y: Array) -> Findings:
+        return findings_in(detections_in(job.spec, job.answers(x)), y, job.spec.labels, min_score)
+
+    rows = np.sort(train)[spread_rows(len(train))]
+    return Quality(
+        task=job.spec.task,
+        model=job.spec.model,
+        min_score=min_score,
+        chosen_on="validation" if is_chosen else "nothing",
+        test=findings(data.test_x, data.test_y),
+        training=findings(data.x[rows], data.y[rows]),
+    )
 
 
 def split(examples: int, wanted: Hyperparameters) -> tuple[Any, Any]:

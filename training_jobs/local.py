@@ -14,6 +14,7 @@ from typing import IO, Final
 
 from edgetrain import keys
 from edgetrain.contracts import TrainedModel
+from edgetrain.contracts.quality import Quality
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import TrainingJobFailed
 from edgetrain.tasks.base import Task
@@ -36,6 +37,7 @@ class CentralResult:
     metrics: dict[str, float]
     folder: Path
     seconds: float
+    quality: Quality | None = None
 
 
 def train_locally(
@@ -85,7 +87,7 @@ def train_locally(
     started = time.monotonic()
     _run(folders, progress)
     trained = TrainedModel.model_validate_json((folders.model / keys.MANIFEST_FILE).read_bytes())
-    return CentralResult(trained.metrics, folders.model, time.monotonic() - started)
+    return CentralResult(trained.metrics, folders.model, time.monotonic() - started, trained.quality)
 
 
 def _lay_out(folders: JobFolders, task: Task, source: ClientSource | None, hyperparameters: dict[str, str]) -> None:

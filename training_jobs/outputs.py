@@ -63,6 +63,7 @@ def save(
         hyperparameters=hyperparameters,
         golden=golden,
         doubt_score=fitted.doubt_score,
+        quality=fitted.quality,
     )
     (folder / keys.MANIFEST_FILE).write_bytes(_json(trained))
     return trained

@@ -16,6 +16,7 @@ from edgetrain.contracts import (
     Sha256,
     TaskSpec,
 )
+from edgetrain.contracts.quality import Verdict
 
 Share = Annotated[float, Field(ge=0, le=1)]
 
@@ -87,6 +88,7 @@ class Version(Contract):
         default=None,
         description="For a version from sites or from a private run: who can query it once it is promoted, and with which epsilon.",
     )
+    verdict: Verdict | None = Field(default=None, description="How good a detector is.")
 
 
 class Versions(Contract):

@@ -32,14 +32,17 @@ from edgetrain.support.key_patterns import (
     COUNTED,
     DATA_INDEX,
     DATA_POINTER,
+    DETECTORS,
     EVALUATED,
     GLOBALS,
     INITIAL,
+    MANIFESTS,
     MODELS,
     OPEN_ROUNDS,
     PARTIALS,
     PRIVACY,
     PROGRAMS,
+    QUALITY,
     REPORTED,
     REPORTS,
     RUN,
@@ -62,6 +65,7 @@ from edgetrain.support.key_patterns import (
 ONE_VCPU_MB: Final = limits.LAMBDA_VCPU_MB
 DEFAULT_MEMORY: Final = FunctionMemory()
 
+OWN_EXAMPLES: Final = f"datasets/*/clients/{CLIENT}.safetensors"
 OWN_STATE: Final = keys.client_states(CLIENT, RUN_OF_SESSION) + "*"
 RUN_ROWS: Final = Rows(actions=("GetItem", "PutItem"), partitions=("RUNS",))
 BUDGETS: Final = "PRIVACY"
@@ -170,10 +174,11 @@ STATES: Final[dict[str, StateSpec]] = {
     "EvaluateModel": StateSpec(
         access=Access(
             data=Objects(reads=(DATA_INDEX, TEST_DATA, VALIDATION_DATA)),
-            models=Objects(reads=(PROGRAMS, STRATEGIES)),
+            # A detector may keep the threshold of its base version.
+            models=Objects(reads=(PROGRAMS, STRATEGIES, MANIFESTS, DETECTORS)),
             runs=Objects(
-                reads=(RUN, GLOBALS, SEALED, TALLIES, CLOSED, COUNTED, EVALUATED, REPORTED, STATISTICS),
-                writes=(EVALUATED, REPORTED, STATISTICS),
+                reads=(RUN, GLOBALS, SEALED, TALLIES, CLOSED, COUNTED, EVALUATED, REPORTED, STATISTICS, QUALITY),
+                writes=(EVALUATED, REPORTED, STATISTICS, QUALITY),
             ),
             state_table=(RUN_ROWS, READS_SITE_WORK, *CLOSES_TICKETS),
         ),
@@ -184,7 +189,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "PublishModel": StateSpec(
         access=Access(
             models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,)),
-            runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, STATISTICS)),
+            runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, STATISTICS, QUALITY)),
             state_table=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSIONS,))),
         ),
         # The weights are in memory several times: as they were read, in LiteRT's order, and in the frozen model.
@@ -208,7 +213,7 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             data=Objects(reads=(DATA_INDEX,)),
             models=Objects(reads=(PROGRAMS,)),
-            runs=Objects(reads=(RUN, COHORT, SEALED, CLOSED, EVALUATED, REPORTED, REPORTS), writes=(REPORTS,)),
+            runs=Objects(reads=(RUN, COHORT, SEALED, CLOSED, EVALUATED, REPORTED, QUALITY, REPORTS), writes=(REPORTS,)),
             state_table=(
                 Rows(actions=("GetItem",), partitions=("RUNS",)),
                 Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
@@ -232,7 +237,7 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
         "ClientData",
         Access(
             data=Objects(
-                reads=(f"datasets/*/clients/{CLIENT}.safetensors", OWN_STATE),
+                reads=(OWN_EXAMPLES, OWN_STATE),
                 writes=(OWN_STATE,),
                 lists_versions=(OWN_STATE,),
                 deletes_versions=(OWN_STATE,),
@@ -252,7 +257,8 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
     ),
     "EvaluateModel": (
         "EvaluationData",
-        Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors", OWN_STATE))),
+        # A run's last detector is also measured on some training pictures.
+        Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors", OWN_EXAMPLES, OWN_STATE))),
     ),
 }
 

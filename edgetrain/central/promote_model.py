@@ -5,6 +5,7 @@ import time
 from edgetrain import keys
 from edgetrain.central.ending import end_training
 from edgetrain.contracts import Manifest, PromoteModelRequest, Promotion, TrainingOutcome
+from edgetrain.detection.verdicts import warning_about
 from edgetrain.errors import PromotionFailed
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import find_record, read_record, write_record
@@ -47,7 +48,7 @@ def promote_model(
     except PromotionFailed as error:
         return began.model_copy(update={"state": "REJECTED", "why": str(error)})
     promotions.point(manifest, stores.models, began.before)
-    return _promoted(stores, began, clock)
+    return _promoted(stores, began, clock, is_poor=warning_about(manifest) is not None)
 
 
 def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:
@@ -61,8 +62,8 @@ def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:
     return promotion.model_copy(update={"state": "REJECTED", "why": outcome.why})
 
 
-def _promoted(stores: RoundStores, promotion: Promotion, clock: Clock) -> Promotion:
-    what = f"endpoint {promotion.endpoint} serves it"
+def _promoted(stores: RoundStores, promotion: Promotion, clock: Clock, *, is_poor: bool) -> Promotion:
+    what = f"endpoint {promotion.endpoint} serves it" + (", although it is a poor detector" if is_poor else "")
     end_training(stores, promotion.training_id, "PROMOTED", what, clock, version=promotion.version)
     stores.measures.add("PromoteModelPromoted")
     return promotion.model_copy(update={"state": "PROMOTED"})

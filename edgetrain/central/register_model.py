@@ -18,6 +18,7 @@ from edgetrain.contracts import (
     TrainingRequest,
 )
 from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts.quality import lineage_of
 from edgetrain.federated.privacy.budgets import INSTEAD_OF_CENTRAL, refuse_without_privacy
 from edgetrain.prediction.raw_inputs import mark_of_arrays, with_columns
 from edgetrain.rounds.shared import Clock, RoundStores
@@ -54,7 +55,11 @@ def register_model(stores: RoundStores, request: TrainingRequest, *, clock: Cloc
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         files=files,
         metrics=scored.metrics | measured,
-        lineage={**_lineage(training), **({} if doubt_score is None else {DOUBT_SCORE: doubt_score})},
+        lineage={
+            **_lineage(training),
+            **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
+            **lineage_of(scored.quality),
+        },
         golden=golden,
     )
     write_record(stores.models, keys.model_file(training.task, version, keys.MANIFEST_FILE), manifest)

@@ -1,30 +1,29 @@
 """ScoreModel: measure the new model and the live version on the same test set, and decide whether the new one may replace it."""
 
-from typing import Any, Final
+from typing import Any
 
-import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.central.trained import live_version, read_training, unpacked
 from edgetrain.contracts import (
     DataIndex,
+    FileEntry,
     ScoredModel,
-    SeenPicture,
     TaskSpec,
+    TrainedModel,
     TrainingRecord,
     TrainingRequest,
 )
+from edgetrain.contracts.quality import Quality
 from edgetrain.detection.baselines import constant_metrics, worse_than_constant
+from edgetrain.detection.findings import findings_in, worst_pictures
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.rounds.live_comparison import decision, measure_live
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.runtime.frozen import Measured, measure
 from edgetrain.stores.base import read_record, read_verified, write_record
-
-#: Test pictures in the report.
-SHOWN: Final = 12
 
 Array = npt.NDArray[Any]
 
@@ -47,8 +46,7 @@ def score_model(stores: RoundStores, request: TrainingRequest) -> TrainingReques
 
 def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
     index = read_record(stores.data, keys.dataset_index(training.task, training.dataset_id), DataIndex)
-    examples = weights.decode(read_verified(stores.data, index.test.key, index.test.sha256))
-    x, y = examples["x"], examples["y"]
+    x, y = _examples(stores, index.test)
     with unpacked(stores, training) as trained:
         spec = TaskSpec.model_validate_json((trained.folder / keys.SPEC_FILE).read_bytes())
         measured = measure(trained.folder, spec, x, y)
@@ -57,9 +55,13 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         of_live = (
             None if live is None else measure_live(stores.models, live, trained.folder, spec, x, y, may_enlarge=True)
         )
+        is_detector, shown, objects = spec.kind == "detection", measured, y
+        if is_detector and index.validation is not None:
+            x, objects = _examples(stores, index.validation)
+            shown = measure(trained.folder, spec, x, objects)
     live_metrics = None if of_live is None else of_live.metrics
     is_good_enough, why = decision(spec.metrics[0], measured.metrics, live, live_metrics, training.input.margin)
-    metrics = measured.metrics | (constant_metrics(y, spec.labels) if spec.kind == "detection" else {})
+    metrics = measured.metrics | (constant_metrics(y, spec.labels) if is_detector else {})
     if (worse := worse_than_constant(metrics)) is not None:
         is_good_enough, why = False, worse
     return ScoredModel(
@@ -72,19 +74,26 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         is_good_enough=is_good_enough,
         why=why,
         history=trained.listed.history,
-        pictures=_seen(measured, y),
+        pictures=worst_pictures(shown.found, objects, spec.labels, shown.min_score) if is_detector else (),
+        pictures_of="test" if shown is measured else "validation",
+        quality=_quality(trained.listed, spec, measured, y) if is_detector else None,
     )
 
 
-def _seen(measured: Measured, objects: Array) -> tuple[SeenPicture, ...]:
-    """Return the pictures for the report: the first test pictures of a detector."""
-    return tuple(
-        SeenPicture(
-            row=row,
-            truths=tuple(
-                (label, 1.0, *box) for label, *box, _ in np.round(objects[row].astype(float), 4).tolist() if label >= 0
-            ),
-            found=tuple(tuple(detection.row()) for detection in detections if detection.score >= measured.min_score),
-        )
-        for row, detections in enumerate(measured.found[:SHOWN])
+def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array) -> Quality:
+    """Return the exported detector's results on the test set, with those of the job on its training pictures."""
+    training = None if trained.quality is None else trained.quality.training
+    return Quality(
+        task=spec.task,
+        model=spec.model,
+        min_score=measured.min_score,
+        chosen_on="nothing" if trained.doubt_score is None else "validation",
+        test=findings_in(measured.found, objects, spec.labels, measured.min_score),
+        training=training,
+        unmeasured="earlier" if training is None else None,
     )
+
+
+def _examples(stores: RoundStores, part: FileEntry) -> tuple[Array, Array]:
+    examples = weights.decode(read_verified(stores.data, part.key, part.sha256))
+    return examples["x"], examples["y"]

@@ -16,7 +16,6 @@ from edgetrain.contracts.central import Promotion as Promotion
 from edgetrain.contracts.central import RegisteredModel as RegisteredModel
 from edgetrain.contracts.central import RejectModelRequest as RejectModelRequest
 from edgetrain.contracts.central import ScoredModel as ScoredModel
-from edgetrain.contracts.central import SeenPicture as SeenPicture
 from edgetrain.contracts.central import StartedTraining as StartedTraining
 from edgetrain.contracts.central import StartTrainingRequest as StartTrainingRequest
 from edgetrain.contracts.central import TrainedFile as TrainedFile
@@ -101,6 +100,7 @@ from edgetrain.contracts.privacy.uses import TaskOrigin as TaskOrigin
 from edgetrain.contracts.privacy.uses import Uses as Uses
 from edgetrain.contracts.privacy.uses import VersionPrivacy as VersionPrivacy
 from edgetrain.contracts.promotions import VersionPromotion as VersionPromotion
+from edgetrain.contracts.quality import SeenPicture as SeenPicture
 from edgetrain.contracts.records import ClientBatch as ClientBatch
 from edgetrain.contracts.records import ClientEvaluation as ClientEvaluation
 from edgetrain.contracts.records import ClientKind as ClientKind

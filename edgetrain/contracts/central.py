@@ -5,7 +5,8 @@ from typing import Any, Final, Literal
 from pydantic import Field
 
 from edgetrain import limits
-from edgetrain.contracts.base import Contract, Identifier, Sha256
+from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
+from edgetrain.contracts.quality import Quality, SeenPicture, ShownPart
 from edgetrain.contracts.records import GoldenTest
 from edgetrain.contracts.tasks import TrainingDefaults
 
@@ -61,6 +62,7 @@ class TrainedModel(Contract):
     hyperparameters: dict[str, Any]
     golden: GoldenTest | None = None
     doubt_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
+    quality: Quality | None = optional()
 
 
 class TrainingInput(Contract):
@@ -153,14 +155,6 @@ class StartedTraining(Contract):
     job: dict[str, Any] | None
 
 
-class SeenPicture(Contract):
-    """A test picture with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax]. True objects have the score 1."""
-
-    row: int = Field(ge=0)
-    truths: tuple[tuple[float, ...], ...]
-    found: tuple[tuple[float, ...], ...]
-
-
 class ScoredModel(Contract):
     """`scored.json`: the new model and the live one on the same test examples.
 
@@ -178,7 +172,10 @@ class ScoredModel(Contract):
     why: str
     #: The metrics of each epoch, as the job printed them.
     history: tuple[dict[str, float], ...] = ()
+    #: A detector's worst pictures; earlier releases kept the first ones of the test set.
     pictures: tuple[SeenPicture, ...] = ()
+    pictures_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
+    quality: Quality | None = optional()
 
 
 class RegisteredModel(Contract):

@@ -172,6 +172,7 @@ class RolloutDocument(Document):
     chosen: int = Field(description="Number of enrolled devices that are selected for the version.")
     halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
     notice: str | None = optional("For a model from sites or from a private run: what the devices' owners get.")
+    warning: str | None = optional("Set in the answer to a roll-out or a rollback, if the version is a poor detector.")
 
     @classmethod
     def of(cls, rollout: Rollout) -> Self:

@@ -2,7 +2,7 @@
 
 from pydantic import Field
 
-from edgetrain.contracts.base import Contract, Identifier
+from edgetrain.contracts.base import Contract, Identifier, optional
 
 
 class VersionPromotion(Contract):
@@ -15,3 +15,4 @@ class VersionPromotion(Contract):
     before: str | None
     config: str | None = None
     is_live: bool = False
+    warning: str | None = optional()

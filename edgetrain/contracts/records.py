@@ -13,6 +13,7 @@ from edgetrain.contracts.privacy.examples import ExampleUses
 from edgetrain.contracts.privacy.masks import MaskedBytes, Masks
 from edgetrain.contracts.privacy.peers import PeerMasks
 from edgetrain.contracts.privacy.uses import RunOrigins
+from edgetrain.contracts.quality import Findings
 from edgetrain.contracts.run_input import RunInput
 from edgetrain.contracts.sites.answers import SiteOutcome
 from edgetrain.contracts.sites.run_needs import SiteNeeds
@@ -40,6 +41,7 @@ class RunPromotion(Contract):
         default=None,
         description="Who can query a promoted version from sites or from a private run, and with which epsilon.",
     )
+    warning: str | None = optional("Set if a poor detector was promoted.")
 
     def words(self, version: int | None) -> str:
         """Describe the decision in one sentence, without a full stop."""
@@ -121,6 +123,11 @@ class RunRecord(Contract):
     def is_reported(self) -> bool:
         """Return whether sites or devices are asked for the metrics of the run's models."""
         return self.input.sites_report or self.devices_report
+
+    @property
+    def is_protected(self) -> bool:
+        """Return whether the run has privacy, for whole clients or for single examples."""
+        return self.input.privacy is not None or self.input.example_privacy is not None
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
         """Return `RunInput.quorum_of`, or the smallest cohort of a masked sum if that is larger."""
@@ -401,6 +408,7 @@ class ReportedRound(Contract):
     personal_spread: dict[str, MetricSpread] = Field(default_factory=dict, exclude_if=lambda spread: not spread)
     min_score: float | None = optional()
     doubt_score: float | None = optional()
+    findings: Findings | None = optional("What the score threshold of a run's last detector gives.")
 
     def remarks(self) -> list[str]:
         """Return whose tallies were left out, with each reason once, and why there are no metrics."""

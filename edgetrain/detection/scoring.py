@@ -50,6 +50,18 @@ def matches_of(
     return matches
 
 
+def errors_by_picture(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> npt.NDArray[np.int64]:
+    """Return [pictures, 2]: the missed objects and the wrong detections in each picture, at an overlap of one half."""
+    errors = np.zeros((len(objects), 2), np.int64)
+    for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
+        missed = (case["gtMatches"][0] == 0) & (case["gtIgnore"] == 0)
+        wrong = (case["dtMatches"][0] == 0) & (case["dtIgnore"][0] == 0)
+        errors[case["image_id"]] += missed.sum(), wrong.sum()
+    return errors
+
+
 def average_precision(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[str, float]:

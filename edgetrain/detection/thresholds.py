@@ -45,14 +45,22 @@ class ScoreCounts:
     pictures: int
 
 
+def counts_by_class(
+    detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
+) -> dict[int, ScoreCounts]:
+    """Count the detections in pictures with these objects [pictures, most, 6], for each class that was detected or has objects."""
+    return {
+        label: ScoreCounts(case.scores, 1.0 * case.right[0], 1.0 * case.wrong[0], case.objects, len(objects))
+        for label, case in matches_of(detected, objects, labels).items()
+    }
+
+
 def counts_of(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> ScoreCounts:
-    """Count the detections in pictures with these objects [pictures, most, 6]."""
-    cases = matches_of(detected, objects, labels).values()
-    scores, right, wrong = np.hstack(
-        [np.zeros((3, 0)), *([case.scores, case.right[0], case.wrong[0]] for case in cases)]
-    )
+    """Count the detections of all classes together."""
+    cases = counts_by_class(detected, objects, labels).values()
+    scores, right, wrong = np.hstack([np.zeros((3, 0)), *([case.scores, case.right, case.wrong] for case in cases)])
     return ScoreCounts(scores, right, wrong, sum(case.objects for case in cases), len(objects))
 
 

@@ -11,6 +11,8 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
+from edgetrain.contracts.quality import RunQuality, Verdict
+from edgetrain.detection.verdicts import verdict_of
 from edgetrain.history.rounds import RoundInProgress, RoundSummary
 from edgetrain.support.architectures import Architecture
 from edgetrain.support.function_memory import FunctionMemory
@@ -85,6 +87,8 @@ class RunFacts:
     head_sha256: str | None
     manifest_key: str | None
     conditions: tuple[PrivacyCondition, ...] = ()
+    #: Of a detector, once its last round is measured.
+    quality: RunQuality | None = None
 
     @property
     def run_id(self) -> str:
@@ -108,6 +112,14 @@ class RunFacts:
     def last(self) -> RoundFacts | None:
         """Return the last evaluated round."""
         return next((round_ for round_ in reversed(self.rounds) if round_.metrics), None)
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """Return how good a detector is, once the run has succeeded."""
+        if self.last is None or self.row.status != "SUCCEEDED":
+            return None
+        quality = None if self.quality is None else self.quality.quality
+        return verdict_of(self.last.metrics, quality, is_federated=True, is_private=self.record.is_protected)
 
     @property
     def refused(self) -> tuple[Refusal, ...]:

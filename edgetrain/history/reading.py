@@ -17,6 +17,7 @@ from edgetrain.contracts import (
     TaskSpec,
     UpdateEntry,
 )
+from edgetrain.contracts.quality import RunQuality
 from edgetrain.contracts.records import is_remote
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.schedules import client_rate, server_rate
@@ -84,7 +85,13 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
         participation=participation,
         head_sha256=_head(stores.runs, run_id, len(rounds)),
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
+        quality=read_quality(stores.runs, run_id, len(rounds)),
     )
+
+
+def read_quality(runs: ObjectStore, run_id: str, rounds: int) -> RunQuality | None:
+    """Return the results of a detector whose run has ended after this many rounds, or None."""
+    return find_record(runs, keys.round_quality(run_id, rounds), RunQuality) if rounds else None
 
 
 def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord, list[RoundFacts]]:

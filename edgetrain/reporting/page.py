@@ -1,6 +1,6 @@
 """Build one run's report as a self-contained HTML file without scripts or requests."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from edgetrain import __version__
@@ -8,7 +8,7 @@ from edgetrain.contracts.metrics import noise_words
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.redaction import redact_run
-from edgetrain.reporting import numbers, sections, work
+from edgetrain.reporting import numbers, sections, seen_pictures, verdict, work
 from edgetrain.reporting.client_tests import clients_own
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.devices import device_metrics
@@ -18,7 +18,9 @@ from edgetrain.reporting.sites import sites
 from edgetrain.reporting.style import STYLE, policy
 
 CONTENTS: Final = {
+    "verdict": verdict.TITLE,
     "learning": "Training results",
+    "pictures": seen_pictures.TITLE,
     "privacy": "Privacy",
     "sites": "Sites",
     "devices": "Devices' metrics",
@@ -34,12 +36,14 @@ CONTENTS: Final = {
 GOOD, BAD, ODD = "good", "bad", "odd"
 
 
-def report(facts: RunFacts) -> str:
-    """Return the file's text. All names and texts from outside are escaped."""
+def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
+    """Return the file's text. All names and texts from outside are escaped. `pictures` are PNGs of a detector's worst ones."""
     facts = redact_run(facts)
     cost, is_plain = cost_of(facts), not facts.is_private
     body = [
+        verdict.how_good(facts.verdict),
         sections.learning(facts),
+        _pictures(facts, pictures),
         privacy(facts),
         sites(facts),
         device_metrics(facts),
@@ -59,9 +63,21 @@ def report(facts: RunFacts) -> str:
         element("p", f"{facts.spec.title}: {_strategy(facts)}", class_="lead"),
         element("ul", badges(facts), class_="badges"),
         _failure(facts),
+        verdict.warning(facts.verdict),
         figures(_figures(facts, cost.dollars)),
     ]
-    return document(f"Run {facts.run_id}", heading, present, body)
+    return document(f"Run {facts.run_id}", heading, present, body, has_pictures=bool(pictures))
+
+
+def _pictures(facts: RunFacts, files: Mapping[int, bytes] | None) -> Markup | None:
+    worst = facts.quality
+    if worst is None or not worst.pictures:
+        return None
+    if files is not None:
+        return seen_pictures.seen(worst.pictures, worst.pictures_of, files, facts.spec.labels)
+    where = f"A stored report has no pictures. To write one with the worst {worst.pictures_of} pictures:"
+    command = work.command(f"edgetrain report {facts.run_id}")
+    return sections.section("pictures", seen_pictures.TITLE, element("p", where, class_="lead"), command)
 
 
 def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_pictures: bool = False) -> str:

@@ -32,6 +32,7 @@ from edgetrain.federated.strategies.client_sides import client_side_of
 from edgetrain.rounds.budget import cost_of_round
 from edgetrain.rounds.position import position
 from edgetrain.rounds.reported_metrics import record_reported
+from edgetrain.rounds.run_quality import record_quality
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run_index, read_test_set
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_side import own_weights
@@ -60,7 +61,7 @@ def evaluate_model(
 ) -> RunPosition:
     """Write the round's metrics, once. The reply has the next round, and whether a new execution runs it.
 
-    A client's test data are read in the client's own session.
+    A client's data are read in the client's own session.
 
     Raises:
         ModelDiverged: a metric is NaN or infinite.
@@ -79,8 +80,18 @@ def evaluate_model(
     )
     # A later repetition gives the same answer as the first attempt.
     position_after = position(stores, run, row.model_copy(update={"rounds_done": request.round}))
+    if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
+        _finish(stores, sessions, programs, run, request.round)
     due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": due})
+
+
+def _finish(stores: RoundStores, sessions: ClientSessions, programs: Programs, run: RunRecord, number: int) -> None:
+    """Record how good the run's last model is, if it is a detector."""
+    if run.trainer is None:
+        program = programs.get(stores, run.task, run.program_id)
+        if program.spec.kind == "detection" and not isinstance(program, SelfTrainingProgram):
+            record_quality(stores, sessions, program, run, number)
 
 
 def _evaluate(

@@ -13,6 +13,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.detection.baselines import worse_than_constant
+from edgetrain.detection.verdicts import warning_about
 from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.audience import audience_of
@@ -43,7 +44,8 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     if is_open(stores.state_table.run(run.run_id)):
         manifest = read_record(stores.models, key, Manifest)
         is_live, why = _promote(stores, promotions, run, manifest, request.error)
-        promotion = RunPromotion(is_promoted=is_live, why=why, audience=audience_of(manifest) if is_live else None)
+        audience, warning = (audience_of(manifest), warning_about(manifest)) if is_live else (None, None)
+        promotion = RunPromotion(is_promoted=is_live, why=why, audience=audience, warning=warning)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
         stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended) if is_open(row) else row)
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)

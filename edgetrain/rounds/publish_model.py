@@ -21,14 +21,16 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.metrics import METRICS_DEVIATION
+from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.privacy.example_origins import example_lineage
 from edgetrain.federated.privacy.origins import redacted_lineage
 from edgetrain.federated.templates import frozen_with
 from edgetrain.federated.weights import encode, views
 from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.rounds.run_thresholds import base_thresholds
 from edgetrain.rounds.shared import Clock, RoundStores, require_privacy
-from edgetrain.stores.base import parse_record, read_record, read_verified, write_record
+from edgetrain.stores.base import find_record, parse_record, read_record, read_verified, write_record
 from edgetrain.stores.run_history import read_run_record
 
 
@@ -48,7 +50,9 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     reported = _reported(stores, run, last)
     min_score, doubt_score = _thresholds(stores, run, reported if last.min_score is None else last)
     files = _files(stores, run, _weights(stores, run, last), min_score)
-    lineage = example_lineage(_lineage(run, last, files, doubt_score), run, last.closed.round)
+    measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
+    quality = None if measured is None else measured.quality
+    lineage = example_lineage(_lineage(run, last, files, doubt_score, quality), run, last.closed.round)
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     version = stores.state_table.claim_version(run.task, owner)
@@ -87,17 +91,9 @@ def _thresholds(
     stores: RoundStores, run: RunRecord, measured: ReportedRound | EvaluatedRound
 ) -> tuple[float | None, float | None]:
     """Return a detector's score threshold and doubt score: those measured, or else the base version's, unless the run is private."""
-    base = run.input.base_version
-    if measured.min_score is not None or base is None or run.input.privacy is not None:
-        return measured.min_score, measured.doubt_score
-    detector = keys.model_file(run.task, base, keys.DETECTOR_FILE)
-    if stores.models.find(detector) is None:
-        return None, None
-    manifest = read_record(stores.models, keys.model_file(run.task, base, keys.MANIFEST_FILE), Manifest)
-    doubt_score = manifest.lineage.get(DOUBT_SCORE)
-    if not isinstance(doubt_score, float):
-        return None, None
-    return read_record(stores.models, detector, DetectorSpec).min_score, doubt_score
+    if measured.min_score is None:
+        return base_thresholds(stores.models, run)
+    return measured.min_score, measured.doubt_score
 
 
 def _weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
@@ -147,7 +143,9 @@ def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes)
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
 
 
-def _lineage(run: RunRecord, last: EvaluatedRound, files: Iterable[str], doubt_score: float | None) -> dict[str, Any]:
+def _lineage(
+    run: RunRecord, last: EvaluatedRound, files: Iterable[str], doubt_score: float | None, quality: Quality | None
+) -> dict[str, Any]:
     base, privacy = run.input.base_version, last.closed.privacy
     lineage = {
         "architecture": "federated",
@@ -160,6 +158,7 @@ def _lineage(run: RunRecord, last: EvaluatedRound, files: Iterable[str], doubt_s
         **({} if base is None else {"base_version": base}),
         **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
         **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
+        **lineage_of(quality),
     }
     if privacy is None:
         return lineage

@@ -10,6 +10,7 @@ from edgetrain.federated.sums.tallies import Summed, sum_of
 from edgetrain.rounds.participants import awaited_in
 from edgetrain.rounds.participants.base import Reports
 from edgetrain.rounds.participants.measuring import wants_metrics
+from edgetrain.rounds.run_thresholds import threshold_of
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
@@ -17,6 +18,7 @@ from edgetrain.runtime.metrics.tallies import (
     Tally,
     contradiction_in,
     examples_of,
+    findings_at,
     metrics_of,
     tally_size,
     thresholds_in,
@@ -54,6 +56,10 @@ def _reported(stores: RoundStores, run: RunRecord, number: int, reports: Reports
     exact = {} if total is None or is_noisy(total) else metrics_of(spec, total, constant_box=of_devices)
     thresholds = None if total is None else thresholds_in(spec, total, constant_box=of_devices)
     min_score, doubt_score = thresholds or (None, None)
+    findings = None
+    if total is not None and spec.kind == "detection" and reports.terms.work == "evaluate":
+        published, _ = threshold_of(stores.models, run, min_score, "test")
+        findings = findings_at(spec, total, published, constant_box=of_devices)
     clients = tuple(
         ClientEvaluation(
             client=site,
@@ -78,6 +84,7 @@ def _reported(stores: RoundStores, run: RunRecord, number: int, reports: Reports
         personal_spread=personal_spread_of(clients),
         min_score=min_score,
         doubt_score=doubt_score,
+        findings=findings,
     )
 
 

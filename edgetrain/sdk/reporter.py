@@ -3,9 +3,12 @@
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from edgetrain.text.printable import printable
+
+if TYPE_CHECKING:
+    from edgetrain.contracts.quality import Verdict
 
 #: Takes the number of things that are done, and their total.
 Counter = Callable[[int, int], None]
@@ -64,6 +67,12 @@ class Bars:
 
 
 SILENT: Final = Notes(lambda _: None)
+
+
+def note_verdict(reporter: Reporter, verdict: "Verdict | None") -> None:
+    """Show how good a model is, if it is a detector."""
+    for sentence in () if verdict is None else verdict.sentences():
+        reporter.note(sentence)
 
 
 def reporter_of(progress: bool | Reporter) -> Reporter:

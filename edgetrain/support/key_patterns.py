@@ -20,6 +20,7 @@ COUNTED: Final = "runs/*/rounds/*/counted.json"
 CLOSED: Final = "runs/*/rounds/*/closed.json"
 EVALUATED: Final = "runs/*/rounds/*/evaluated.json"
 REPORTED: Final = "runs/*/rounds/*/reported.json"
+QUALITY: Final = "runs/*/rounds/*/quality.json"
 STATISTICS: Final = "runs/*/rounds/*/statistics.safetensors"
 REPORTS: Final = "runs/*/reports/*.html"
 # DataBucket.

@@ -86,7 +86,7 @@ def test_a_session_touches_its_own_client(aws: Assembly, client: str) -> None:
     for other in CLIENTS:
         tags = {"client": client, "run": "r"}
         assert touches(training, tags, other) == (OWN if other == client else set())
-        assert touches(evaluation, tags, other) == ({"read tests"} if other == client else set())
+        assert touches(evaluation, tags, other) == ({"read data", "read tests"} if other == client else set())
 
 
 def test_a_session_touches_its_own_run(aws: Assembly) -> None:

@@ -36,6 +36,7 @@ from edgetrain.contracts import (
     PromoteResultRequest,
     PublishModelRequest,
     RoundRequest,
+    RunRecord,
     SealRoundRequest,
     SiteAnswer,
     SiteResult,
@@ -54,11 +55,13 @@ from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.invite_devices import invite_devices
 from edgetrain.rounds.promote_result import promote_result
 from edgetrain.rounds.publish_model import publish_model
+from edgetrain.rounds.run_quality import record_quality
+from edgetrain.rounds.run_thresholds import base_thresholds
 from edgetrain.rounds.seal_round import seal_round
 from edgetrain.rounds.shared import RoundStores, read_program
 from edgetrain.rounds.write_report import write_report
 from edgetrain.runtime.metrics.tallies import tally_size
-from edgetrain.stores.base import write_record
+from edgetrain.stores.base import read_record, write_record
 from edgetrain.stores.central.promotions import Promotions
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.fleet.sites import SiteStore
@@ -76,9 +79,11 @@ from tests.unit.fakes.contributions import (
     one_at_a_time,
     update_of,
 )
+from tests.unit.fakes.echoes import detections
 from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
 from tests.unit.rounds.conftest import ARN, RUN, Federation, put_data, put_program
 from tests.unit.rounds.test_promote_result import as_if_frozen
+from tests.unit.rounds.test_run_quality import as_detector
 
 REGION, SITE = "eu-central-1", "north"
 #: With the tests' settings of moto (tests/conftest.py), a bucket is not part of the host's name.
@@ -290,6 +295,7 @@ def needed() -> dict[str, set[Need]]:
         play(watched)
         promote(watched)
         play_in_company(watched, patch)
+        measure_as_detector(watched)
         return watched.calls.needed
 
 
@@ -332,6 +338,17 @@ def promote(watched: Watched) -> None:
         row = watched.stores.state_table.run(RUN)
         twice(watched, "PromoteResult", partial(promote_result, watched.stores, promotions, request))
         watched.stores.state_table.change_run(RUN, lambda _: row)
+
+
+def measure_as_detector(watched: Watched) -> None:
+    """Record what EvaluateModel does after a detector's last round, also in a run with a base version."""
+    kept = watched.stores
+    run = read_record(kept.runs, keys.run_record(RUN), RunRecord)
+    as_detector(watched, run)
+    kept.models.put(keys.model_file("toy", 1, keys.DETECTOR_FILE), b"{}")
+    with watched.calls.of("EvaluateModel"):
+        record_quality(kept, watched.sessions, detections()[0], run, 2)
+        base_thresholds(kept.models, read_record(kept.runs, keys.run_record("next"), RunRecord))
 
 
 def begin_with_a_version(watched: Watched) -> None:

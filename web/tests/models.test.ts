@@ -16,6 +16,7 @@ const ROLLOUT: Rollout = {
   chosen: 20,
   halts_at: 1,
   notice: null,
+  warning: null,
 };
 const MODEL: Model = {
   task: "objects",
@@ -25,7 +26,7 @@ const MODEL: Model = {
   endpoint: { version: 1, is_changing: false },
   rollout: ROLLOUT,
 };
-const RUNNING = { id: "p/1", task: "objects", version: 2, status: "RUNNING", error: null } as const;
+const RUNNING = { id: "p/1", task: "objects", version: 2, status: "RUNNING", error: null, warning: null } as const;
 const nothing = async () => undefined;
 
 test("sends an operator's requests", async () => {
@@ -86,6 +87,7 @@ test("describes a version's metrics and origin", () => {
     shown,
     epsilon: null,
     audience: null,
+    verdict: null,
     privacy: [],
   };
   expect(metricsOf(version).flat()).toEqual(["accuracy", "95.6\u00a0%", "loss", "0.13"]);

@@ -271,6 +271,7 @@ const DETAILS: Details = {
   site_count: 0,
   cost: { dollars: 0.0123, rounds: 1, prices_of: "" },
   report: null,
+  verdict: null,
 };
 
 test("a run's figures", async () => {

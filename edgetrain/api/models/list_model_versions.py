@@ -12,6 +12,7 @@ from edgetrain.api.runs.messages import Epsilon
 from edgetrain.api.runs.watched_rounds import shown_of
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import METRICS_DEVIATION
+from edgetrain.detection.verdicts import verdict_on
 from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.federated.privacy.conditions import conditions_of
 from edgetrain.federated.privacy.site_names import public_audience, public_lineage
@@ -48,6 +49,7 @@ def _version(manifest: Manifest, names_sites: bool) -> Version:
         shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION)) if manifest.metrics else None,
         epsilon=_epsilon(manifest.lineage),
         audience=audience if names_sites else public_audience(audience),
+        verdict=verdict_on(manifest),
     )
 
 

@@ -5,6 +5,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.base import optional
 from edgetrain.contracts.devices import RolloutDocument
 
 VersionNumber = Annotated[int, Field(ge=1, lt=10**9, strict=True)]
@@ -52,6 +53,7 @@ class PromotionEntry(Contract):
     version: int = Field(ge=1)
     status: Literal["RUNNING", "SUCCEEDED", "FAILED"]
     error: str | None
+    warning: str | None = optional("Set if the version is a poor detector.")
 
 
 class RolloutRequest(Contract):

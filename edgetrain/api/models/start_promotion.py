@@ -15,6 +15,7 @@ from edgetrain.api.models.catalogue import Catalogue, checked_task
 from edgetrain.api.models.messages import PromotionEntry, PromotionRequest
 from edgetrain.contracts import VersionPromotion
 from edgetrain.detection.baselines import worse_than_constant
+from edgetrain.detection.verdicts import warning_about
 from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
 from edgetrain.stores.executions import Execution, Executions, fresh_run_id
 
@@ -46,10 +47,11 @@ def start_promotion(
         version=wanted.version,
         endpoint=endpoints.get(task, shared),
         before=catalogue.served_pointer(task),
+        warning=warning_about(manifest),
     )
     if executions.start(promotion.id, promotion.model_dump_json()) is None:
         raise TransientError(f"an execution named {promotion.id!r} was started at the same time")
-    return fresh(PromotionEntry(id=promotion.id, task=task, version=wanted.version, status="RUNNING", error=None))
+    return fresh(_running(promotion.id, promotion))
 
 
 def get_promotion(executions: Executions, request: Request) -> Response:
@@ -65,10 +67,16 @@ def get_promotion(executions: Executions, request: Request) -> Response:
     promotion = None if execution is None else VersionPromotion.model_validate_json(execution.input or "")
     if execution is None or promotion is None or promotion.task != task:
         raise RequestRefused(f"task {shown(task)} has no promotion {shown(name)}", code="promotion_not_found")
-    entry = PromotionEntry(id=name, task=task, version=promotion.version, status="RUNNING", error=None)
+    entry = _running(name, promotion)
     if execution.status in ("RUNNING", "SUCCEEDED"):
         return fresh(entry.model_copy(update={"status": execution.status}))
     return fresh(entry.model_copy(update={"status": "FAILED", "error": _why(execution)}))
+
+
+def _running(name: str, promotion: VersionPromotion) -> PromotionEntry:
+    return PromotionEntry(
+        id=name, task=promotion.task, version=promotion.version, status="RUNNING", error=None, warning=promotion.warning
+    )
 
 
 def _why(execution: Execution) -> str:

@@ -13,7 +13,9 @@ from edgetrain.api.http import Request, Response, fresh, parameters, shown, utc
 from edgetrain.api.ports import Uploads
 from edgetrain.api.runs.messages import ReportLink, RunCost, RunDetails
 from edgetrain.api.runs.watched_rounds import AT_ONCE, READING_SECONDS
-from edgetrain.contracts import RunRecord, RunRow, TaskSpec
+from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
+from edgetrain.contracts.quality import Verdict
+from edgetrain.detection.verdicts import verdict_on
 from edgetrain.errors import RequestRefused
 from edgetrain.history.facts import CountedRound
 from edgetrain.history.reading import Stores, read_round
@@ -75,8 +77,16 @@ def get_run_details(
             site_count=len(given.sites),
             cost=costs.of(run, row.rounds_done, model_bytes) if admin or given.privacy is None else None,
             report=_link(reports, row, now()) if admin else None,
+            verdict=_verdict(stores, row) if spec.kind == "detection" else None,
         )
     )
+
+
+def _verdict(stores: Stores, row: RunRow) -> Verdict | None:
+    if row.model_version is None:
+        return None
+    key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
+    return verdict_on(read_record(stores.models, key, Manifest))
 
 
 def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:

@@ -7,6 +7,7 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier, RoundNumber, RunPromotion
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.quality import Verdict
 
 ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
 RoundState = Literal["training", "summing", "testing"]
@@ -197,6 +198,7 @@ class RunDetails(Contract):
         description="That of a private run is only for administrators, and counts an update for each client that was drawn."
     )
     report: ReportLink | None = Field(description="Only for administrators, after the run has succeeded or failed.")
+    verdict: Verdict | None = Field(default=None, description="How good the published version is, if it is a detector.")
 
 
 class LaunchedRun(Contract):

@@ -142,7 +142,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         function=Function(
             access=Access(
                 runs=Objects(reads=(patterns.RUN, *RECORDS, patterns.REPORTS)),
-                models=Objects(reads=(patterns.PROGRAM_SPECS,), tells_missing=False),
+                models=Objects(reads=(patterns.PROGRAM_SPECS, patterns.MANIFESTS), tells_missing=False),
                 state_table=(READS_RUN,),
             ),
             variables=(DATA, RUNS, MODELS, STATE_TABLE),

@@ -10,6 +10,7 @@ from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.commands import import_pretrained, promote, rollout
 from edgetrain.cli.display import int8, scores
+from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import TaskArgument, VersionOption
 from edgetrain.errors import DataInvalid
@@ -59,7 +60,7 @@ def list_(
             version.created_at,
             scores.listed(version.metrics, version.lineage.get(METRICS_DEVIATION)),
             version.lineage.get("run_id") or version.lineage.get("source"),
-            "live" if version.is_live else "",
+            ", ".join(["live"] * version.is_live + ["poor"] * bool(version.verdict and version.verdict.is_poor)),
         )
         for version in versions
     ]
@@ -94,13 +95,14 @@ def show(
         *(
             (name, _lineage_value(name, value))
             for name, value in document.lineage.items()
-            if name not in ("privacy", "example_uses")
+            if name not in ("privacy", "example_uses", "quality")
         ),
     ]
     console.table(("", ""), facts)
     if document.privacy:
         console.table(("privacy of", "state", "why"), [(one.name, one.state, one.why) for one in document.privacy])
     console.table(("file", "bytes", "SHA-256"), [(f.name, f.size, f.sha256) for f in document.files], right=("bytes",))
+    note_verdict(document.verdict)
 
 
 @group.command()

@@ -14,6 +14,7 @@ from edgetrain.cli.display.following import (
     personal_words,
     spent_privacy,
 )
+from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import RunArgument
 from edgetrain.errors import UsageError
@@ -120,6 +121,7 @@ def _show(document: "RunDocument") -> None:
         console.table(columns, [cells_of(round_) for round_ in document.rounds], right=columns)
     if (measured := measured_words(document)) is not None:
         console.note(measured)
+    note_verdict(document.model.verdict)
     refused = [
         (round_.round, one.client, one.error, one.message) for round_ in document.rounds for one in round_.refused
     ]

@@ -8,6 +8,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.display import scores
+from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.numbers import share
 from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import TaskOption
@@ -196,6 +197,7 @@ def _tell(document: "TrainingDocument") -> None:
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
     from edgetrain.datasets.sources import ClientSource
+    from edgetrain.detection.verdicts import verdict_of
     from edgetrain.sdk.documents import TrainDocument
     from edgetrain.sdk.tasks.proposals import task_for
 
@@ -216,6 +218,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
         seconds=result.seconds,
         folder=str(result.folder),
         notes=() if source is None else tuple(source.notes),
+        verdict=verdict_of(result.metrics, result.quality, is_federated=False),
     )
     if as_json:
         console.emit(document)
@@ -223,3 +226,4 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     console.result(
         f"{name}, trained centrally: {scores.listed(document.metrics)} after {document.seconds:.0f} s; files in {document.folder}"
     )
+    note_verdict(document.verdict, by_class=True)

@@ -6,6 +6,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.display import scores
+from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.groups import new_group
 
 if TYPE_CHECKING:
@@ -73,3 +74,4 @@ def _show(document: "TrainingDocument") -> None:
         ]
         columns = ("metric", "this model", f"version {document.live_version}" if live else "live version")
         console.table(columns, rows, right=columns[1:])
+    note_verdict(document.verdict)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.display import scores
+from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.errors import Interrupted, RunNotFound
 
 if TYPE_CHECKING:
@@ -69,10 +70,11 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
     for remark in filter(None, (measured_words(document), few_devices(document))):
         console.note(remark)
     model = document.model
+    note_verdict(model.verdict)
     if (promotion := model.promotion) is not None:
         console.result(promotion.words(model.version))
-        if promotion.audience is not None:
-            console.note(promotion.audience)
+        for remark in filter(None, (promotion.warning, promotion.audience)):
+            console.note(remark)
         if not promotion.is_promoted:
             console.note(f"To promote it anyway: `edgetrain models promote {model.task} --version {model.version}`.")
     console.note(f"Download the model with `edgetrain models download {model.task} --version {model.version}`.")

@@ -23,6 +23,7 @@ from edgetrain.contracts import (
     VersionPrivacy,
     metric_of,
 )
+from edgetrain.contracts.quality import QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
 
 #: The entry of a version's lineage that has its `VersionPrivacy`.
@@ -34,6 +35,8 @@ PUBLISHED: Final = frozenset(
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
 )
+#: Entries of a lineage that are measured on the test set, and that a private run has only if that is public.
+OF_PUBLIC_TEST: Final = frozenset({QUALITY})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 OF_CLIENTS: Final = frozenset({"dataset_id"})
 #: Kinds of data from which earlier versions took a task's classes or columns, without recording whether they did.
@@ -93,10 +96,11 @@ def redacted_lineage(
     Raises:
         DataInvalid: a file or an entry has no origin.
     """
-    if unknown := {*lineage, *files} - PUBLISHED - OF_CLIENTS:
+    published = PUBLISHED | (OF_PUBLIC_TEST if origins.metrics == "public" else frozenset())
+    if unknown := {*lineage, *files} - published - OF_CLIENTS:
         raise DataInvalid(f"{min(unknown)} has no known origin, so a private run cannot publish it")
     return {
-        **{name: value for name, value in lineage.items() if name in PUBLISHED},
+        **{name: value for name, value in lineage.items() if name in published},
         **({} if model.loss is None else model.loss.model_dump()),
         PRIVACY: VersionPrivacy(origins=as_published(origins, model.share), share=model.share).model_dump(mode="json"),
     }

@@ -3,29 +3,22 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from math import prod
-from typing import Final, Protocol
-
-import numpy as np
+from typing import Protocol
 
 from edgetrain import keys
 from edgetrain.contracts import (
     DataIndex,
-    FileEntry,
     Manifest,
     ScoredModel,
     TaskSpec,
     TrainingOutcome,
     TrainingRecord,
 )
-from edgetrain.federated.headers import read_header
-from edgetrain.reporting.png import png
+from edgetrain.contracts.quality import Verdict
+from edgetrain.detection.verdicts import verdict_of
+from edgetrain.reporting.picture_files import read_pictures
 from edgetrain.stores.base import ObjectStore, find_record, read_record
 from edgetrain.stores.central.jobs import Jobs, JobUsage
-
-#: safetensors' type for stored pictures: bytes of red, green and blue.
-PIXELS: Final = "U8"
-CHANNELS: Final = 3
 
 
 class Stores(Protocol):
@@ -43,7 +36,7 @@ class Stores(Protocol):
 class TrainingFacts:
     """A central training. Fields are None if the training has not reached them.
 
-    `pictures` are PNGs by their row in the test set. `was_stopped`: the execution has ended without writing an outcome.
+    `pictures` are PNGs of those in `scored`, by their rows. `was_stopped`: the execution has ended without writing an outcome.
     """
 
     record: TrainingRecord
@@ -83,10 +76,16 @@ class TrainingFacts:
         known = [loss for loss in losses if loss is not None]
         return losses.index(min(known)) + 1 if known else None
 
-    def label(self, number: float) -> str:
-        """Return a class's name, or its number if it has none."""
-        labels = self.spec.labels if self.spec else self.data.labels
-        return labels[int(number)] if 0 <= number < len(labels) else f"class {number:g}"
+    @property
+    def labels(self) -> tuple[str, ...]:
+        """Return the names of the classes."""
+        return self.spec.labels if self.spec else self.data.labels
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """Return how good a detector is, once it is scored."""
+        scored = self.scored
+        return None if scored is None else verdict_of(scored.metrics, scored.quality, is_federated=False)
 
 
 def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> TrainingFacts:
@@ -104,7 +103,6 @@ def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> Trainin
     if version is not None:
         manifest = find_record(stores.models, keys.model_file(record.task, version, keys.MANIFEST_FILE), Manifest)
         spec = find_record(stores.models, keys.model_file(record.task, version, keys.SPEC_FILE), TaskSpec)
-    rows = [] if scored is None else [picture.row for picture in scored.pictures]
     return TrainingFacts(
         record=record,
         data=data,
@@ -113,23 +111,5 @@ def read_training_facts(stores: Stores, jobs: Jobs, training_id: str) -> Trainin
         manifest=manifest,
         spec=spec,
         job=jobs.usage(record.job_name),
-        pictures=_pictures(stores.data, data.test, rows),
+        pictures={} if scored is None else read_pictures(stores.data, data, scored.pictures_of, scored.pictures),
     )
-
-
-def _pictures(store: ObjectStore, part: FileEntry, rows: list[int]) -> dict[int, bytes]:
-    """Return the test pictures in these rows, read by ranges; none if the file is missing or has other content."""
-    stored = store.find(part.key) if rows else None
-    if stored is None:
-        return {}
-    source = store.open(part.key, version_id=stored.version_id, size=stored.size)
-    x = next((tensor for tensor in read_header(source).tensors if tensor.name == "x"), None)
-    if x is None or x.dtype != PIXELS or len(x.shape) != 1 + CHANNELS or x.shape[-1] != CHANNELS:
-        return {}
-    pictures = {}
-    for row in rows:
-        if row < x.shape[0]:
-            pixels = bytearray(prod(x.shape[1:]))
-            source.read_into(x.begin + row * len(pixels), memoryview(pixels))
-            pictures[row] = png(np.frombuffer(pixels, np.uint8).reshape(x.shape[1:]))
-    return pictures

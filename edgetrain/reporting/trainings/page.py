@@ -2,13 +2,12 @@
 
 from typing import Final
 
-from edgetrain.reporting import numbers
+from edgetrain.reporting import numbers, seen_pictures, verdict
 from edgetrain.reporting.markup import Markup, element
 from edgetrain.reporting.page import BAD, GOOD, ODD, document, figures
 from edgetrain.reporting.trainings import sections
 from edgetrain.reporting.trainings.cost import cost_of_training
 from edgetrain.reporting.trainings.facts import TrainingFacts
-from edgetrain.reporting.trainings.seen_pictures import seen
 
 BADGES: Final = {"PROMOTED": GOOD, "REJECTED": ODD, "RUNNING": ODD, "STOPPED": BAD, "FAILED": BAD}
 
@@ -18,9 +17,10 @@ def training_report(facts: TrainingFacts) -> str:
     cost = cost_of_training(facts)
     parts = {
         "decision": ("Decision", sections.decision(facts)),
+        "verdict": (verdict.TITLE, verdict.how_good(facts.verdict)),
         "learning": ("Training", sections.learning(facts)),
         "classes": ("Results by class", sections.classes(facts)),
-        "pictures": ("Detections", seen(facts)),
+        "pictures": (seen_pictures.TITLE, _pictures(facts)),
         "cost": ("Cost", sections.money(facts, cost)),
         "settings": ("Settings", sections.settings(facts)),
         "lineage": ("Origin", sections.lineage(facts)),
@@ -32,6 +32,7 @@ def training_report(facts: TrainingFacts) -> str:
         element("p", _lead(facts), class_="lead"),
         element("ul", _badges(facts), class_="badges"),
         _failure(facts),
+        verdict.warning(facts.verdict),
         figures(_figures(facts, cost.dollars if cost.lines else None)),
     ]
     return document(
@@ -41,6 +42,13 @@ def training_report(facts: TrainingFacts) -> str:
         [body for _, body in present.values()],
         has_pictures=True,
     )
+
+
+def _pictures(facts: TrainingFacts) -> Markup | None:
+    scored = facts.scored
+    if scored is None:
+        return None
+    return seen_pictures.seen(scored.pictures, scored.pictures_of, facts.pictures, facts.labels)
 
 
 def _lead(facts: TrainingFacts) -> str:

@@ -15,6 +15,8 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
+from edgetrain.contracts.quality import Findings
+from edgetrain.detection.findings import findings_of
 from edgetrain.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.runtime.metrics.evaluation import evaluate, tested
@@ -22,6 +24,7 @@ from edgetrain.runtime.metrics.tally_parts import (
     Formula,
     Part,
     Sample,
+    class_counts_of,
     constant_recipe,
     counted_mean,
     recipe_of,
@@ -161,6 +164,22 @@ def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -
     if not _counts_detections(spec) or "ap50" not in sums:
         return None
     return thresholds_of(score_counts_of(sums["ap50"], len(spec.labels), examples_of(tally)))
+
+
+def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box: bool = False) -> Findings | None:
+    """Return what a detector's threshold gives in a tally or a sum of tallies, within a histogram's bin.
+
+    None: it is not a detector, its histograms do not fit into a tally, or it has no pictures.
+
+    Raises:
+        DataInvalid: it is not a tally of this task.
+    """
+    sums = _sums(spec, _layout_of(spec, constant_box), tally)
+    ap50 = metrics_of(spec, tally, constant_box=constant_box).get("ap50")
+    if not _counts_detections(spec) or ap50 is None:
+        return None
+    counts = class_counts_of(sums["ap50"], len(spec.labels), examples_of(tally))
+    return findings_of(counts, spec.labels, min_score, pictures=examples_of(tally), ap50=ap50)
 
 
 def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:

@@ -267,6 +267,12 @@ def score_counts_of(sums: Counts, classes: int, pictures: int) -> ScoreCounts:
     return ScoreCounts(scores, right / SCORES_IN_BIN, wrong / SCORES_IN_BIN, int(sums[:classes].sum()), pictures)
 
 
+def class_counts_of(sums: Counts, classes: int, pictures: int) -> dict[int, ScoreCounts]:
+    """Return the detections of each class by their scores, from the same sums."""
+    histograms = sums[classes:].reshape(classes, -1)
+    return {label: score_counts_of(np.append(sums[label], own), 1, pictures) for label, own in enumerate(histograms)}
+
+
 def _logit(scores: Array | float) -> Array:
     return np.asarray(np.log(scores) - np.log1p(-scores))
 

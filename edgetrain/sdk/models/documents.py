@@ -6,6 +6,8 @@ from pydantic import Field
 
 from edgetrain.contracts import FileEntry, Manifest, PrivacyCondition, Sha256
 from edgetrain.contracts.base import Document
+from edgetrain.contracts.quality import Verdict
+from edgetrain.detection.verdicts import verdict_on
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.predictions import Predictions
@@ -24,11 +26,14 @@ class ModelVersion(Document):
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
     )
     is_live: bool = Field(default=False, description="True if it is the task's promoted version.")
+    verdict: Verdict | None = Field(default=None, description="How good a detector is.")
 
     @classmethod
     def of(cls, manifest: Manifest, privacy: tuple[PrivacyCondition, ...] = ()) -> Self:
         """Convert a manifest, without its format and the fields for devices."""
-        return cls.model_validate({**manifest.model_dump(exclude={"format", "golden"}), "privacy": privacy})
+        return cls.model_validate(
+            {**manifest.model_dump(exclude={"format", "golden"}), "privacy": privacy, "verdict": verdict_on(manifest)}
+        )
 
 
 class ModelsDocument(Document):
@@ -153,6 +158,7 @@ class PromoteDocument(Document):
         default=None,
         description="For a version from sites or from a private run: who can query it, and with which epsilon.",
     )
+    warning: str | None = Field(default=None, description="Set if the version is a poor detector.")
 
 
 class PredictionsDocument(Document):

@@ -142,6 +142,7 @@ class Models:
     def promote(self, task: str | Path, version: int | None = None, *, force: bool = False) -> "PromoteDocument":
         """Test a version at the task's endpoint, and wait until it is live. A detector worse than a constant box needs `force`."""
         from edgetrain.detection.baselines import worse_than_constant
+        from edgetrain.detection.verdicts import warning_about
         from edgetrain.federated.privacy.audience import audience_of
         from edgetrain.prediction.versions import check_usable
         from edgetrain.sdk.models import promoting as serving
@@ -163,14 +164,16 @@ class Models:
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
         done = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
-        if (audience := audience_of(manifest)) is not None:
-            session.reporter.note(audience)
+        audience, warning = audience_of(manifest), warning_about(manifest)
+        for remark in filter(None, (audience, warning)):
+            session.reporter.note(remark)
         return PromoteDocument(
             task=manifest.task,
             version=done.version,
             previous_version=done.previous,
             endpoint=outputs.endpoints.get(manifest.task, outputs.shared_endpoint),
             audience=audience,
+            warning=warning,
         )
 
     def rollout(self, task: str | Path, version: int, *, percent: int = 100) -> "RolloutDocument":
@@ -178,15 +181,17 @@ class Models:
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
         manifest = self._find(task, version)
-        done = self._rollouts().roll_out(manifest, percent)
-        if done.notice is not None:
-            self._session.reporter.note(done.notice)
-        return done
+        return self._noted(self._rollouts().roll_out(manifest, percent))
 
     def rollback(self, task: str | Path) -> "RolloutDocument":
         """Return all devices to the version before the last roll-out."""
         name = self._session.name_of(task)
-        return self._rollouts().roll_back(name)
+        return self._noted(self._rollouts().roll_back(name))
+
+    def _noted(self, done: "RolloutDocument") -> "RolloutDocument":
+        for remark in filter(None, (done.notice, done.warning)):
+            self._session.reporter.note(remark)
+        return done
 
     def _find(self, task: str | Path, version: int | None) -> "Manifest":
         from edgetrain.sdk.models.registry import find_model

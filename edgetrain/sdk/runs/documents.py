@@ -19,9 +19,10 @@ from edgetrain.contracts import (
     SiteNeeds,
     StatePointer,
 )
-from edgetrain.contracts.base import Document
+from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.quality import Verdict
 
 
 class UpdateDocument(Document):
@@ -116,6 +117,7 @@ class ModelDocument(Document):
         exclude_if=lambda promotion: promotion is None,
         description="With `promote`: whether the version was promoted, and why.",
     )
+    verdict: Verdict | None = optional("How good a detector is.")
 
 
 class RunDocument(Document):

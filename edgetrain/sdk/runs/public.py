@@ -5,6 +5,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.sdk.reporter import note_verdict
 
 if TYPE_CHECKING:
     from edgetrain.errors import EdgetrainError
@@ -54,7 +55,11 @@ class Run:
                 count(seen, progress.rounds or 0)
         if progress.status != "SUCCEEDED" and self.how != "complete":
             raise self.error()
-        return self._result()
+        result, reporter = self._result(), self._session.reporter
+        note_verdict(reporter, result.verdict)
+        if (promotion := result.run.model.promotion) is not None and promotion.warning is not None:
+            reporter.note(promotion.warning)
+        return result
 
     def follow(self) -> "Iterator[RunProgress]":
         """Poll the run until it has ended, and yield its `status`, the rounds that are `done`, and the `live` one. Shows nothing."""
@@ -139,7 +144,7 @@ class Training:
         return read_training(self._trainings, self.training_id)
 
     def wait(self) -> "TrainingDocument":
-        """Show the job's log until the training has ended. Return its `status`, `version`, `metrics` and `history` by epoch.
+        """Show the job's log until the training has ended. Return its `status`, `version`, `metrics`, `history` and `verdict`.
 
         Raises:
             EdgetrainError: The training failed. The class is that of its error.
@@ -153,4 +158,8 @@ class Training:
                 epochs = epochs or self.read().input.epochs  # with the task's defaults
                 if (epoch := epoch_of(line)) is not None:
                     count(epoch, epochs)
-        return ended(self._trainings, self._started)
+        document = ended(self._trainings, self._started)
+        note_verdict(reporter, document.verdict)
+        if document.status == "PROMOTED" and document.verdict is not None and document.verdict.warning is not None:
+            reporter.note(document.verdict.warning)
+        return document

@@ -14,10 +14,12 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
+from edgetrain.detection.verdicts import verdict_on
 from edgetrain.errors import EdgetrainError, RunFailed, UsageError
 from edgetrain.federated.privacy.conditions import conditions_of_run
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.schedules import client_rate, server_rate
+from edgetrain.history.reading import read_quality
 from edgetrain.history.rounds import FinishedRound, RunHistory, read_rounds
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.documents import (
@@ -210,6 +212,9 @@ def _model(federation: Federation, row: RunRow) -> ModelDocument:
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(federation.models, manifest_key, Manifest)
     weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
+    verdict = verdict_on(manifest)
+    if verdict is not None and (measured := read_quality(federation.runs, row.run_id, manifest.lineage["round"])):
+        verdict = verdict.model_copy(update={"quality": measured.quality})  # with its classes
     return ModelDocument(
         task=row.task,
         version=row.model_version,
@@ -218,4 +223,5 @@ def _model(federation: Federation, row: RunRow) -> ModelDocument:
         sha256=weights.sha256,
         metrics=manifest.metrics,
         promotion=row.promotion,
+        verdict=verdict,
     )

@@ -12,6 +12,7 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.sdk.runs.documents import RunDocument
@@ -76,6 +77,11 @@ class Result:
                 )
         losses = [np.nan if round_.train_loss is None else round_.train_loss for round_ in rounds]
         return {**metrics, "train_loss": np.array(losses), "seconds": np.array([round_.seconds for round_ in rounds])}
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """How good a detector is: in words, with the counts of each class, and whether it `is_poor`. None for other models."""
+        return self.run.model.verdict
 
     @cached_property
     def report(self) -> str:

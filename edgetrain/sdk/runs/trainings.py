@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain import keys
 from edgetrain.checks.inputs import parse_as
 from edgetrain.contracts import ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
+from edgetrain.detection.verdicts import verdict_of
 from edgetrain.errors import DataNotFound, RunInputDiffers, TrainingNotFound
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
@@ -150,6 +151,7 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         live_version=None if scored is None else scored.live_version,
         live_metrics=None if scored is None else scored.live_metrics,
         history=() if scored is None else scored.history,
+        verdict=None if scored is None else verdict_of(scored.metrics, scored.quality, is_federated=False),
     )
 
 

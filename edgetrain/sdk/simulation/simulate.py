@@ -18,6 +18,7 @@ from edgetrain.federated.weights import decode
 from edgetrain.history.reading import read_facts
 from edgetrain.history.rounds import FinishedRound, RunHistory
 from edgetrain.reporting.page import report
+from edgetrain.reporting.picture_files import pictures_of
 from edgetrain.rounds.run_loop import execute_run
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
@@ -27,7 +28,7 @@ from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_for, import_task
 from edgetrain.sdk.models.registry import version_file
-from edgetrain.sdk.reporter import Notes, Reporter, reporter_of
+from edgetrain.sdk.reporter import Notes, Reporter, note_verdict, reporter_of
 from edgetrain.sdk.runs.documents import RoundDocument
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.personal_models import own_files, own_models
@@ -161,12 +162,14 @@ def simulate(
             version_file(stores.models, chosen.name, published.version, name)
             for name in (keys.MODEL_FILE, keys.DETECTOR_FILE)
         )
-        spec, page = read_spec(stores, chosen.name, imported.program_id), report(read_facts(stores, run_id))
+        spec, facts = read_spec(stores, chosen.name, imported.program_id), read_facts(stores, run_id)
+        page = report(facts, pictures_of(stores.data, facts))
         document = read_run(federation, run_id).model_copy(update={"notes": imported.notes})
         own = own_models(federation, run_id, len(document.rounds))
         if kept is None and own.settings.is_personal:
             own = replace(own, data=KeptStates(place / "data"))
         result = Result(document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector)
+    note_verdict(reporter, result.verdict)
     if kept is not None:
         (kept / "report.html").write_text(page, encoding="utf-8")
         result.save_history(kept / "history.csv")

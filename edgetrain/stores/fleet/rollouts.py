@@ -13,12 +13,13 @@ from functools import partial
 from edgetrain import keys
 from edgetrain.contracts import FileEntry, Manifest, Rollout, RolloutOrder, Signed
 from edgetrain.contracts.devices import RolloutDocument
+from edgetrain.detection.verdicts import warning_about
 from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
 from edgetrain.federated.privacy.audience import audience_on_devices
 from edgetrain.federated.privacy.site_names import public_manifest, signature_file
 from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
 from edgetrain.prediction.versions import check_usable, is_detector
-from edgetrain.stores.base import ObjectStore, read_verified
+from edgetrain.stores.base import ObjectStore, find_record, read_verified
 from edgetrain.stores.fleet.devices import DeviceStore
 from edgetrain.stores.fleet.publisher import Publisher
 from edgetrain.support.p256 import is_signed
@@ -57,7 +58,7 @@ class Rollouts:
             return _marked(rollout, current, () if is_detector(manifest) else (manifest.version,))
 
         done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
-        return done.model_copy(update={"notice": audience_on_devices(manifest)})
+        return done.model_copy(update={"notice": audience_on_devices(manifest), "warning": warning_about(manifest)})
 
     def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
         """Return all devices to the version before the task's last roll-out, which has to have this `sequence` if one is given.
@@ -78,7 +79,9 @@ class Rollouts:
                 raise UsageError(f"task {task!r} has no previous roll-out to return to")
             return _marked(self._ordered(current, task, previous, None, 100), current, ())
 
-        return RolloutDocument.of(self.devices.change_rollout(task, changed))
+        done = RolloutDocument.of(self.devices.change_rollout(task, changed))
+        manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)
+        return done.model_copy(update={"warning": None if manifest is None else warning_about(manifest)})
 
     def sign_earlier(self, say: Callable[[str], None]) -> None:
         """Sign for devices the versions that earlier releases have rolled out, and have signed only with the names of their sites."""

@@ -182,8 +182,9 @@ def test_a_clients_test_part_is_read_in_its_own_session(played: Player, evaluato
     assert evaluator.ask(tags, "s3", "get_object", own) not in DENIED
     assert evaluator.ask(tags, "s3", "get_object", others) in DENIED
     assert evaluator.ask(None, "s3", "get_object", own) in DENIED
-    training = {"Bucket": outputs.data_bucket, "Key": cohort.clients[2].key}
-    assert evaluator.ask(tags, "s3", "get_object", training) in DENIED
+    assert outcomes(evaluator, tags, tries(played, cohort, third)) == {"read its data": "done"}
+    assert outcomes(evaluator, tags, tries(played, cohort, fourth)) == {}
+    assert outcomes(evaluator, None, {"read": tries(played, cohort, third)["read its data"]}) == {}
 
 
 @pytest.mark.account("Isolation: another function's role")

@@ -8,11 +8,13 @@ from edgetrain import keys
 from edgetrain.central.serve_version import serve_version
 from edgetrain.contracts import VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.contracts.quality import lineage_of
 from edgetrain.errors import PromotionFailed
 from edgetrain.stores.central.promotions import Promotions
 from tests.unit.api.conftest import Api
 from tests.unit.api.console import Console
 from tests.unit.fakes.federation import ARN
+from tests.unit.fakes.qualities import AQUARIUM
 from tests.unit.fakes.sagemaker import Bucket, SageMaker
 
 
@@ -112,6 +114,22 @@ def test_a_detector_that_does_not_beat_a_constant_box_needs_force(console: Conso
     assert console.ask("POST", "/models/objects/promotions", {"version": 2}).error == "worse_than_constant"
     assert console.executions.known == {}
     assert console.ask("POST", "/models/objects/promotions", {"version": 2, "force": True}).status == 200
+
+
+def test_a_poor_detector_goes_live_with_a_warning_by_every_route(console: Console) -> None:
+    rewrite(console.cloud.versions, "objects", 2, metrics={"ap50": 0.2}, lineage=lineage_of(AQUARIUM))
+    begun = console.ask("POST", "/models/objects/promotions", {"version": 2}).json
+    rolled = [console.ask("POST", "/models/objects/rollout", {"version": version}).json for version in (2, 1)]
+    back = console.ask("POST", "/models/objects/rollback", {"sequence": 2}).json
+    for answer in (begun, console.ask("GET", f"/models/objects/promotions/{begun['id']}").json, rolled[0], back):
+        assert "a poor detector: it finds 36 % of the objects; 65 % of its boxes are wrong" in answer["warning"]
+    assert "warning" not in rolled[1]
+
+
+def test_an_earlier_version_gets_a_verdict_from_its_metrics(api: Api) -> None:
+    rewrite(api.versions, "objects", 1, metrics={"ap50": 0.2})
+    (version,) = api.get("/models/objects/versions").json["versions"]
+    assert (version["verdict"]["is_poor"], version["verdict"]["quality"]) == (True, None)
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,7 @@
 
 import json
 
+import numpy as np
 import pytest
 
 from edgetrain import keys
@@ -217,11 +218,16 @@ def test_an_execution_that_names_anothers_training_does_not_end_it(central, erro
 @pytest.mark.parametrize(("ap50", "is_good_enough"), [(0.45, False), (0.7, True)])
 def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypatch, ap50, is_good_enough):
     spec = json.loads(models["trained"][keys.SPEC_FILE]) | {"loss": "centres", "metrics": ["ap50", "ap"]}
-    monkeypatch.setattr("edgetrain.central.score_model.measure", lambda *_: Measured({"ap50": ap50, "ap": 0.1}, {}))
+    measured = Measured({"ap50": ap50, "ap": 0.1}, {}, ((),), 0.3)
+    monkeypatch.setattr("edgetrain.central.score_model.measure", lambda *_: measured)
+    monkeypatch.setattr(
+        "edgetrain.central.score_model._examples", lambda *_: (None, np.float32([[[0, 0, 0, 1, 1, 0]]]))
+    )
     monkeypatch.setattr("edgetrain.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
     assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
     assert ("a constant box in every picture has 0.6200" in found.why) != is_good_enough
+    assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (1, "earlier", 1)
 
 
 def test_a_privacy_budget_stops_a_training_before_it_publishes_and_refuses_new_ones(central, models):

@@ -9,11 +9,12 @@ import pytest
 from PIL import Image
 
 from edgetrain import keys
-from edgetrain.contracts import TrainingInput
+from edgetrain.contracts import SeenPicture, TrainingInput
 from edgetrain.reporting.png import png
 from edgetrain.reporting.trainings.facts import read_training_facts
 from edgetrain.reporting.trainings.reproduce import train_command
 from edgetrain.stores.central.jobs import JobUsage
+from tests.unit.fakes.qualities import AQUARIUM
 from tests.unit.reporting.reading_html import Page, parse
 from tests.unit.reporting.test_page import HOSTILE, stands_alone
 from tests.unit.reporting.trainings import ID, Trained, begun, pictures, promoted, score
@@ -41,6 +42,18 @@ def test_a_promoted_version_has_its_scores_next_to_the_live_ones() -> None:
     assert "version 2 of detection" in text
     assert "edgetrain data import --task detection --generate 40 --seed 3" in text
     assert "edgetrain train --task detection --epochs 12" in text
+
+
+def test_a_poor_detector_has_a_warning_its_classes_and_its_worst_pictures() -> None:
+    trained = promoted()
+    crowded = SeenPicture(row=2, truths=((1, 1, 0, 0, 1, 1),) * 5, found=(), missed=5, wrong=0)
+    score(trained, quality=AQUARIUM, pictures=(crowded,))
+    text = page_of(trained, shown=1).text
+    assert text.index("Warning: this version is a poor detector: it finds 36 %") < text.index("Decision")
+    assert "It fails on its training pictures, too" in text
+    assert "puffin 10 0 % 0 - 0 % - fish 90 40 % 103 65 % 50 % 55 % all classes 100 36 % 103 65 % 45 % 55 %" in text
+    assert "5 missed, 0 wrong Correct: 5 dog Detected: nothing" in text
+    assert "Warning" not in page_of(promoted()).text
 
 
 def test_a_job_costs_the_time_that_is_billed() -> None:

@@ -25,6 +25,7 @@ from edgetrain.contracts import (
     Ticket,
     WriteReportRequest,
 )
+from edgetrain.detection.verdicts import verdict_on
 from edgetrain.errors import InvalidRunInput, RequestRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.masking.tallies import tally_for
@@ -190,10 +191,16 @@ def test_a_detectors_thresholds_and_constant_box_come_from_the_tallies_of_its_la
     for device, own in {"a": slice(50), "b": slice(50, None)}.items():
         numbers = tallies.tally_of(program, {}, x[own], {"y": y[own]}, constant_box=True)
         fleet.contributors.evaluate(ticket_of(fleet, device), encoded(numbers))
+    fleet.programs.get = lambda *_: program
     last, version = collect(fleet, 1), published(fleet)
     pooled = tallies.tally_of(program, {}, x, {"y": y}, constant_box=True)
     assert (last.min_score, last.doubt_score) == tallies.thresholds_in(program.spec, pooled, constant_box=True)
     assert version.lineage["doubt_score"] == last.doubt_score
+    assert last.findings == tallies.findings_at(program.spec, pooled, last.min_score, constant_box=True)
+    verdict = verdict_on(version)
+    assert (verdict.quality.min_score, verdict.quality.test.right) == (last.min_score, last.findings.right)
+    assert "200 test pictures of devices; the threshold was chosen on the same pictures" in verdict.summary
+    assert "they stay on devices" in verdict.training
     assert version.metrics["constant_ap50"] < version.metrics["ap50"]
 
 

@@ -82,10 +82,18 @@ def published(federation, monkeypatch):
 
 def test_the_first_version_is_promoted_once(published):
     decided, live = promote(published)
-    assert (decided.is_promoted, decided.audience, live) == (True, None, 1)
+    assert (decided.is_promoted, decided.audience, decided.warning, live) == (True, None, None, 1)
     make_live(published)
     assert not publish(published).promote
     assert promote(published) == (decided, 7)
+
+
+def test_a_poor_detector_is_promoted_with_a_warning(published):
+    models, key = published.stores.models, keys.model_file("toy", 1, keys.MANIFEST_FILE)
+    poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}})
+    models.put(key, poor.model_dump_json().encode())
+    decided, live = promote(published)
+    assert (live, decided.warning) == (1, "Warning: this version is a poor detector: its AP50 is 0.200.")
 
 
 @pytest.mark.parametrize(

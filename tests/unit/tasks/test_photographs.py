@@ -63,6 +63,20 @@ def test_a_few_dozen_photographs_give_a_good_detector(federated):
     assert metrics["constant_ap50"] < 0.2
 
 
+def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_pictures(federated):
+    result = federated[1]
+    quality = result.verdict.quality
+    assert not result.verdict.is_poor
+    assert quality.test.ap50 == pytest.approx(result.run.model.metrics["ap50"])
+    assert (quality.chosen_on, quality.training.found_share > 0.8, bool(quality.test.classes)) == (
+        "validation",
+        True,
+        True,
+    )
+    assert result.verdict.summary in result.report
+    assert 'aria-label="Validation picture ' in result.report
+
+
 def test_a_run_has_the_tasks_defaults_and_small_updates_that_verify(federated):
     from edgetrain.stores.folder import FolderStore
 

@@ -34,6 +34,45 @@ export const Epsilon = record({
 });
 export type Epsilon = Read<typeof Epsilon>;
 
+export const BoxCounts = record({
+  objects: number,
+  right: number,
+  wrong: number,
+});
+export type BoxCounts = Read<typeof BoxCounts>;
+
+export const Findings = record({
+  objects: number,
+  right: number,
+  wrong: number,
+  pictures: number,
+  ap50: number,
+  classes: mapOf(BoxCounts),
+});
+export type Findings = Read<typeof Findings>;
+
+export const Quality = record({
+  task: anyText,
+  model: anyText,
+  min_score: number,
+  chosen_on: oneOf("validation", "test", "base", "nothing"),
+  test: Findings,
+  tested_by: orElse(oneOf("cloud", "devices", "sites"), "cloud"),
+  training: optional(Findings),
+  unmeasured: optional(oneOf("remote", "private", "earlier")),
+});
+export type Quality = Read<typeof Quality>;
+
+export const Verdict = record({
+  is_poor: flag,
+  summary: anyText,
+  training: anyText,
+  advice: optional(anyText),
+  warning: optional(anyText),
+  quality: optional(Quality),
+});
+export type Verdict = Read<typeof Verdict>;
+
 export const Version = record({
   version: number,
   created_at: anyText,
@@ -44,6 +83,7 @@ export const Version = record({
   shown: optional(ShownMetric),
   epsilon: optional(Epsilon),
   audience: optional(anyText),
+  verdict: optional(Verdict),
 });
 export type Version = Read<typeof Version>;
 
@@ -70,6 +110,7 @@ export const RolloutDocument = record({
   chosen: number,
   halts_at: number,
   notice: optional(anyText),
+  warning: optional(anyText),
 });
 export type RolloutDocument = Read<typeof RolloutDocument>;
 
@@ -95,6 +136,7 @@ export const PromotionEntry = record({
   version: number,
   status: oneOf("RUNNING", "SUCCEEDED", "FAILED"),
   error: optional(anyText),
+  warning: optional(anyText),
 });
 export type PromotionEntry = Read<typeof PromotionEntry>;
 
@@ -116,6 +158,7 @@ export const RunPromotion = record({
   is_promoted: flag,
   why: anyText,
   audience: optional(anyText),
+  warning: optional(anyText),
 });
 export type RunPromotion = Read<typeof RunPromotion>;
 
@@ -245,6 +288,7 @@ export const RunDetails = record({
   site_count: number,
   cost: optional(RunCost),
   report: optional(ReportLink),
+  verdict: optional(Verdict),
 });
 export type RunDetails = Read<typeof RunDetails>;
 

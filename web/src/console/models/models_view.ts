@@ -10,7 +10,7 @@ import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { type Catalogue, type Model, Models, type Rollout, type Version } from "./models";
 import { askPromotion, askRollback, askRollout, showDetails, showFiles } from "./version_dialogs";
-import { metricsOf, modelFigures, originOf, rolloutWords, usesOf } from "./words";
+import { metricsOf, modelFigures, originOf, rolloutWords, usesOf, withWarning } from "./words";
 
 /** Show a task's versions; by default those of the first task. */
 export async function showModels(screen: Screen, task: string | null): Promise<void> {
@@ -58,7 +58,8 @@ class ModelView {
     this.#older = screen.button("Show older versions", () => this.more());
     this.#rollBack = screen.button("Roll back devices", async () => {
       const { task, rollout } = this.model;
-      await this.#rolled(rollout && (await askRollback(screen, models, task, rollout)));
+      const previous = this.#versions.find(({ version }) => version === rollout?.previous_version);
+      await this.#rolled(rollout && (await askRollback(screen, models, task, rollout, previous)));
     });
     const unsigned = screen.rights.operates && !catalogue.can_roll_out;
     screen.show(
@@ -106,7 +107,7 @@ class ModelView {
       mayPromote && tool("Promote", () => this.#promote(row)),
       this.#mayRollOut &&
         isUsable &&
-        tool("Roll out", async () => this.#rolled(await askRollout(screen, this.models, this.model, row.version))),
+        tool("Roll out", async () => this.#rolled(await askRollout(screen, this.models, this.model, row))),
       tool("Details", () => showDetails(screen, model.task, row)),
       tool("Download", () => showFiles(screen, model.task, row)),
     );
@@ -130,7 +131,7 @@ class ModelView {
       setText(this.#status, "");
     }
     await this.#refresh();
-    setText(this.#status, `The endpoint serves version ${version}.`);
+    setText(this.#status, withWarning(`The endpoint serves version ${version}.`, promotion));
   }
 
   async #rolled(rollout: Rollout | null): Promise<void> {
@@ -138,7 +139,10 @@ class ModelView {
     if (rollout !== null) {
       setText(
         this.#status,
-        `Version ${rollout.version} is rolled out ${rolloutWords(rollout)}. Devices get it when they next ask.`,
+        withWarning(
+          `Version ${rollout.version} is rolled out ${rolloutWords(rollout)}. Devices get it when they next ask.`,
+          rollout,
+        ),
       );
     }
   }
@@ -153,12 +157,13 @@ class ModelView {
 const COLUMNS: readonly Column<Row>[] = [
   {
     title: "Version",
-    cell: ({ version, uses }) =>
+    cell: ({ version, uses, verdict }) =>
       make(
         "span",
         { className: "badges" },
         make("strong", {}, `Version ${version}`),
         ...uses.map((use) => badge(use, "good")),
+        verdict?.is_poor === true && badge("poor", "bad"),
       ),
   },
   {

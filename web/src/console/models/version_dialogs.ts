@@ -12,19 +12,22 @@ import { facts, field, hint, statusLine, tick, wholeNumber } from "../parts";
 import { settingsOf } from "../runs/words";
 import type { Screen } from "../screen";
 import type { Model, Models, Promotion, Rollout, Version } from "./models";
+import { beforeGoingLive, VERDICT_TITLE, verdictParagraphs } from "./verdict";
 import { metricsOf } from "./words";
 
 export function showDetails({ signal }: Screen, task: string, version: Version): Promise<void> {
+  const { quality: _, ...lineage } = version.lineage; // the verdict has it in words
   const parts = [
     ["Metrics", metricsOf(version)],
-    ["Lineage", settingsOf(version.lineage)],
+    ["Lineage", settingsOf(lineage)],
     [
       "What its epsilon has to cover",
       version.privacy.map(({ name, state, why }) => [name, `${state}: ${why}`] as const),
     ],
   ] as const;
   const content = parts.flatMap(([title, rows]) => (rows.length === 0 ? [] : [make("h3", {}, title), facts(rows)]));
-  return tell(`Version ${version.version} of ${task}`, content, [], signal);
+  const verdict = version.verdict ? [make("h3", {}, VERDICT_TITLE), ...verdictParagraphs(version.verdict)] : [];
+  return tell(`Version ${version.version} of ${task}`, [...verdict, ...content], [], signal);
 }
 
 /** Offer a version's files. Each is checked against its SHA-256 before it is saved. */
@@ -63,7 +66,7 @@ export function askPromotion(
   { signal }: Screen,
   models: Models,
   { task, endpoint }: Model,
-  { version, audience }: Version,
+  { version, audience, verdict }: Version,
 ): Promise<Promotion | null> {
   const served = endpoint?.version ?? null;
   const force = make("input");
@@ -77,6 +80,7 @@ export function askPromotion(
   const back =
     served === null ? "" : ` Version ${served} answers until then, and you can return to it by promoting it again.`;
   const content = [
+    ...beforeGoingLive(verdict),
     make("p", {}, `The endpoint tests version ${version}, and then answers all requests with it.${back}`),
     ...(audience ? [make("p", {}, audience)] : []),
     forcing,
@@ -88,10 +92,11 @@ export function askRollout(
   { signal }: Screen,
   models: Models,
   { task, rollout }: Model,
-  version: number,
+  { version, verdict }: Version,
 ): Promise<Rollout | null> {
   const share = wholeNumber(rollout === null || rollout.version === version ? 100 : 10, 1, 100);
   const content = [
+    ...beforeGoingLive(verdict),
     field("Per cent of the devices", share, "A larger share includes the devices of a smaller one."),
     hint("Each device tests the version before it uses it. The roll-out halts by itself if it fails on too many."),
   ];
@@ -104,9 +109,11 @@ export function askRollback(
   models: Models,
   task: string,
   rollout: Rollout,
+  previous: Version | undefined,
 ): Promise<Rollout | null> {
   const content = [
     make("p", {}, `All devices return from version ${rollout.version} to version ${rollout.previous_version}.`),
+    ...beforeGoingLive(previous?.verdict ?? null),
   ];
   return ask(
     { title: `Roll back ${task}?`, content, action: "Roll back", work: () => models.rollBack(task, rollout) },

@@ -43,6 +43,11 @@ export function rolloutWords({
     : `on ${percent}\u00a0% of the devices; the others have ${versionWords(previous)}`;
 }
 
+/** Add to a sentence about a promotion or a roll-out its warning, if the version is a poor detector. */
+export function withWarning(sentence: string, { warning }: { readonly warning: string | null }): string {
+  return warning ? `${sentence} ${warning}` : sentence;
+}
+
 /** Name the places where a version is in use. */
 export function usesOf({ endpoint, rollout }: Model, version: number): readonly string[] {
   const rolling = rollout?.state === "ROLLING";

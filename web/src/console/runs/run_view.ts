@@ -5,6 +5,7 @@ import { linkTo } from "../../links";
 import { fill, make, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { chart } from "../chart";
+import { VERDICT_TITLE, verdictParagraphs } from "../models/verdict";
 import { measured, moment, plain, timeSpan } from "../numbers";
 import { badge, card, code, facts, figures, hint, link, statusLine, toolbar } from "../parts";
 import type { Screen } from "../screen";
@@ -43,6 +44,7 @@ class RunView {
   readonly #status = statusLine("run-status");
   readonly #live = make("div", { id: "live", className: "shares" });
   readonly #figures = make("div", { id: "run-figures" });
+  readonly #verdict = make("div", { id: "run-verdict", hidden: true });
   readonly #results = make("div", { hidden: true });
   readonly #refused = make("div", { hidden: true });
   readonly #rounds = make("div", { hidden: true });
@@ -82,7 +84,7 @@ class RunView {
       toolbar(make("div", {}, this.#about, this.#badges), this.#report, this.#model, this.#stop, this.#resume),
       this.#figures,
       make("section", { className: "card", ariaLabel: "Status" }, this.#status, this.#live, this.#noReport),
-      ...[this.#results, this.#refused, this.#rounds, this.#settings],
+      ...[this.#verdict, this.#results, this.#refused, this.#rounds, this.#settings],
     );
     setText(this.#status, "Loading...");
   }
@@ -154,7 +156,8 @@ class RunView {
   #showDetails(details: Details): void {
     const isFirst = this.#details === null;
     this.#details = details;
-    const { report, input, client } = details;
+    const { report, input, client, verdict } = details;
+    reveal(this.#verdict, verdict !== null && card(VERDICT_TITLE, ...verdictParagraphs(verdict)));
     this.#report.hidden = report === null;
     this.#report.href = report?.url ?? "";
     const command = [

@@ -46,8 +46,8 @@ function promotionWords({ promotion }: Run): string {
   if (!promotion) {
     return "";
   }
-  const audience = promotion.audience ? ` ${promotion.audience}` : "";
-  return ` It was ${promotion.is_promoted ? "promoted" : "not promoted"}: ${promotion.why}.${audience}`;
+  const remarks = [promotion.warning, promotion.audience].map((remark) => (remark ? ` ${remark}` : "")).join("");
+  return ` It was ${promotion.is_promoted ? "promoted" : "not promoted"}: ${promotion.why}.${remarks}`;
 }
 
 function awaited({ kind, places, received, sites }: Waiting): string {

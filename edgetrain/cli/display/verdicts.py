@@ -1,0 +1,26 @@
+"""Prints how good a detector is."""
+
+from typing import TYPE_CHECKING, Final
+
+from edgetrain.cli import console
+
+if TYPE_CHECKING:
+    from edgetrain.contracts.quality import Verdict
+
+#: The most classes that get a line.
+MOST_CLASSES: Final = 10
+
+
+def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
+    """Print the verdict, if the model is a detector. `by_class` adds the worst classes, for a training that has no report."""
+    from edgetrain.detection.verdicts import counts_in_words, worst_first
+
+    if verdict is None:
+        return
+    summary, *others = verdict.sentences()
+    console.note(summary)
+    if by_class and verdict.quality is not None and len(verdict.quality.test.classes) > 1:
+        for name, counts in worst_first(verdict.quality.test)[:MOST_CLASSES]:
+            console.note(f"  {name}: {counts_in_words(counts)}")
+    for sentence in others:
+        console.note(sentence)

@@ -1,0 +1,112 @@
+"""How good a detector is at its score threshold: the counts, and the words for them."""
+
+from typing import Any, Final, Literal
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, Document, optional
+
+#: The key in a manifest's lineage that holds a detector's `Quality`. It is not a field of the manifest, because devices of earlier
+#: releases refuse fields that they do not know.
+QUALITY: Final = "quality"
+#: Where a score threshold comes from.
+ChosenOn = Literal["validation", "test", "base", "nothing"]
+#: Why a model was not measured on its training pictures.
+Unmeasured = Literal["remote", "private", "earlier"]
+
+
+class BoxCounts(Contract):
+    """Objects, and the `right` and `wrong` boxes at a threshold. A right box has its object's class and overlaps it by one half."""
+
+    objects: int = Field(ge=0)
+    right: int = Field(ge=0)
+    wrong: int = Field(ge=0)
+
+    @property
+    def found_share(self) -> float | None:
+        """Return the share of the objects that are found (the recall); None if there are none."""
+        return self.right / self.objects if self.objects else None
+
+    @property
+    def wrong_share(self) -> float | None:
+        """Return the share of the boxes that are wrong (one minus the precision); None if there are none."""
+        return self.wrong / (self.right + self.wrong) if self.right + self.wrong else None
+
+    @property
+    def f1(self) -> float:
+        """Return the F1 score."""
+        return 2 * self.right / max(1, self.objects + self.right + self.wrong)
+
+
+class Findings(BoxCounts):
+    """A detector's results on some pictures."""
+
+    pictures: int = Field(ge=0)
+    ap50: float
+    classes: dict[str, BoxCounts] = Field(
+        default_factory=dict,
+        description="The counts of each class that has objects or boxes. A version's lineage leaves them out.",
+    )
+
+
+class Quality(Contract):
+    """A detector's results at its score threshold."""
+
+    task: str
+    model: str
+    min_score: float = Field(description="The score threshold.")
+    chosen_on: ChosenOn = Field(
+        description="The pictures on which the threshold was chosen; `base`: it is the base version's; `nothing`: it is the default."
+    )
+    test: Findings
+    tested_by: Literal["cloud", "devices", "sites"] = "cloud"
+    training: Findings | None = optional("The results on a sample of the training pictures, as they are.")
+    unmeasured: Unmeasured | None = optional(
+        "Why there is no `training`: the pictures are on devices or at sites, the run is private, or an earlier release has trained it."
+    )
+
+
+def lineage_of(quality: Quality | None) -> dict[str, Any]:
+    """Return the entry of a version's lineage. It leaves out the classes, of which there may be too many for a manifest."""
+    classes = {"test": {"classes"}, "training": {"classes"}}
+    return {} if quality is None else {QUALITY: quality.model_dump(mode="json", exclude=classes)}
+
+
+class SeenPicture(Contract):
+    """A picture with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax]. True objects have the score 1.
+
+    `missed` objects and `wrong` boxes were not counted by earlier releases.
+    """
+
+    row: int = Field(ge=0)
+    truths: tuple[tuple[float, ...], ...]
+    found: tuple[tuple[float, ...], ...]
+    missed: int | None = optional()
+    wrong: int | None = optional()
+
+
+#: The sample of a data set that has the pictures of a report.
+ShownPart = Literal["validation", "test"]
+
+
+class RunQuality(Contract):
+    """`quality.json`: the results of a run's last detector, and its worst pictures, if the run may show any."""
+
+    quality: Quality
+    pictures: tuple[SeenPicture, ...] = ()
+    pictures_of: ShownPart = "test"
+
+
+class Verdict(Document):
+    """How good a detector is, in words (docs/detector.md#how-good-a-version-is)."""
+
+    is_poor: bool
+    summary: str = Field(description="What its threshold gives, and on which pictures.")
+    training: str = Field(description="Whether it fails on its training pictures, or why that is unknown.")
+    advice: str | None = Field(description="What to try; null unless it is poor.")
+    warning: str | None = Field(description="Shown whenever the version goes live; null unless it is poor.")
+    quality: Quality | None = Field(description="The counts; null if the version has only metrics.")
+
+    def sentences(self) -> list[str]:
+        """Return what is said at the end of a training or a run."""
+        return [sentence for sentence in (self.summary, self.training, self.advice) if sentence is not None]

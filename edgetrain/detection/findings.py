@@ -1,0 +1,64 @@
+"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes, and the pictures with most errors."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts.quality import BoxCounts, Findings, SeenPicture
+from edgetrain.detection.detections import Detection
+from edgetrain.detection.scoring import average_precision, errors_by_picture
+from edgetrain.detection.thresholds import ScoreCounts, counts_by_class
+
+Detected = Sequence[Sequence[Detection]]
+Objects = npt.NDArray[np.float32]
+#: The most training pictures on which a model is measured.
+TRAINING_SAMPLE: Final = 100
+#: Pictures in a report.
+SHOWN: Final = 12
+
+
+def findings_of(
+    counts: Mapping[int, ScoreCounts], labels: Sequence[str], min_score: float, *, pictures: int, ap50: float
+) -> Findings:
+    """Return the results at a threshold, from the detections of each class by their scores: exact ones, or a tally's histograms."""
+    classes = {}
+    for label, own in sorted(counts.items()):
+        right, wrong = (round(float(kind[own.scores >= min_score].sum())) for kind in (own.right, own.wrong))
+        if own.objects or wrong:  # clients report their tallies, so the counts may contradict one another
+            classes[labels[label]] = BoxCounts(objects=own.objects, right=min(right, own.objects), wrong=wrong)
+    totals = {name: sum(getattr(own, name) for own in classes.values()) for name in BoxCounts.model_fields}
+    return Findings(**totals, pictures=pictures, ap50=ap50, classes=classes)
+
+
+def findings_in(detected: Detected, objects: Objects, labels: Sequence[str], min_score: float) -> Findings:
+    """Return the results in pictures with these objects [pictures, most, 6]. `detected` also has detections below the threshold."""
+    ap50 = average_precision(detected, objects, labels)["ap50"]
+    return findings_of(counts_by_class(detected, objects, labels), labels, min_score, pictures=len(objects), ap50=ap50)
+
+
+def worst_pictures(
+    detected: Detected, objects: Objects, labels: Sequence[str], min_score: float
+) -> tuple[SeenPicture, ...]:
+    """Return the pictures with most missed objects and wrong boxes, the worst first."""
+    drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
+    errors = errors_by_picture(drawn, objects, labels)
+    return tuple(
+        SeenPicture(
+            row=row,
+            truths=tuple(
+                (label, 1.0, *box) for label, *box, _ in np.round(objects[row].astype(float), 4).tolist() if label >= 0
+            ),
+            found=tuple(tuple(detection.row()) for detection in drawn[row]),
+            missed=int(errors[row, 0]),
+            wrong=int(errors[row, 1]),
+        )
+        for row in np.argsort(-errors.sum(1), kind="stable")[:SHOWN].tolist()
+    )
+
+
+def spread_rows(count: int, most: int = TRAINING_SAMPLE) -> npt.NDArray[np.int64]:
+    """Return at most `most` of the numbers below `count`, evenly spread."""
+    taken = min(count, most)
+    return np.arange(taken) * count // max(1, taken)

@@ -1,0 +1,140 @@
+"""Say in words how good a detector is. Commands, reports and the API all use `verdict_of`. This module does not import NumPy."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.quality import QUALITY, BoxCounts, Findings, Quality, Unmeasured, Verdict
+
+#: A detector is poor if its AP50 on the test pictures, or its F1 score at its threshold, is below this.
+POOR: Final = 0.5
+#: It fails on its training pictures if its AP50 on them is below this.
+FITTED: Final = 0.75
+#: The built-in task, and its largest model.
+TASK, LARGEST = "detection", "mobilenet-large"
+TESTED_BY: Final = {"cloud": "", "devices": " of devices", "sites": " of sites"}
+CHOSEN_ON: Final = {
+    "validation": "the threshold was chosen on other pictures",
+    "test": "the threshold was chosen on the same pictures, so this is a little optimistic",
+    "base": "the threshold is that of the base version",
+    "nothing": "the threshold is the default",
+}
+UNMEASURED: Final[Mapping[Unmeasured, str]] = {
+    "remote": "they stay on devices or at sites",
+    "private": "a private run publishes nothing about them",
+    "earlier": "it comes from an earlier release, or from the task's own trainer",
+}
+
+
+def verdict_of(
+    metrics: Mapping[str, float], quality: Quality | None, *, is_federated: bool, is_private: bool = False
+) -> Verdict | None:
+    """Return the verdict on a detector; without `quality`, as far as its metrics show it. None: it is no detector, or was not measured."""
+    if quality is None and "ap50" not in metrics:
+        return None
+    if quality is not None and not quality.test.objects:
+        summary = "The test pictures have no objects, so they do not show how good the detector is."
+        training = _on_training(quality.training, quality.unmeasured, is_poor=False)
+        return Verdict(is_poor=False, summary=summary, training=training, advice=None, warning=None, quality=quality)
+    if quality is None:
+        is_poor, result = metrics["ap50"] < POOR, f"its AP50 is {metrics['ap50']:.3f}"
+        summary = f"{_capital(result)}; it has no counts of what its threshold gives."
+        training = _on_training(None, "private" if is_private else "earlier", is_poor=is_poor)
+    else:
+        test = quality.test
+        is_poor, result = min(test.ap50, test.f1) < POOR, f"it {_result(test)}"
+        pictures = _counted(test.pictures, "test picture") + TESTED_BY[quality.tested_by]
+        summary = (
+            f"At the threshold {quality.min_score:g} {result}. That is on {pictures}; {CHOSEN_ON[quality.chosen_on]}."
+        )
+        training = _on_training(quality.training, quality.unmeasured, is_poor=is_poor)
+    return Verdict(
+        is_poor=is_poor,
+        summary=f"This is a poor detector. {summary}" if is_poor else summary,
+        training=training,
+        advice=_advice(quality, "rounds" if is_federated else "epochs") if is_poor else None,
+        warning=f"Warning: this version is a poor detector: {result}." if is_poor else None,
+        quality=quality,
+    )
+
+
+def verdict_on(manifest: Manifest) -> Verdict | None:
+    """Return the verdict on a published version."""
+    lineage = manifest.lineage
+    return verdict_of(
+        manifest.metrics,
+        Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None,
+        is_federated=lineage.get("architecture") == "federated",
+        is_private=not lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"}),
+    )
+
+
+def warning_about(manifest: Manifest) -> str | None:
+    """Return the warning with which a version goes live, if it is a poor detector."""
+    verdict = verdict_on(manifest)
+    return None if verdict is None else verdict.warning
+
+
+def percent(share: float) -> str:
+    """Return a share in whole per cent. Only none is 0 %, and only all is 100 %."""
+    return f"{round(100 * share if share in (0, 1) else min(max(100 * share, 1), 99))} %"
+
+
+def counts_in_words(counts: BoxCounts) -> str:
+    """Return what a detector does with some objects: `finds 36 % of the objects; 65 % of its boxes are wrong`."""
+    found, wrong = counts.found_share, counts.wrong_share
+    boxes = "it draws no boxes" if wrong is None else f"{percent(wrong)} of its boxes are wrong"
+    return f"has no objects to find; {boxes}" if found is None else f"finds {percent(found)} of the objects; {boxes}"
+
+
+def worst_first(findings: Findings) -> list[tuple[str, BoxCounts]]:
+    """Return the classes with their counts, by their F1 scores."""
+    return sorted(findings.classes.items(), key=lambda item: (item[1].f1, item[0]))
+
+
+def _result(findings: Findings) -> str:
+    return f"{counts_in_words(findings)} (AP50 {findings.ap50:.3f})"
+
+
+def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:
+    if training is None or not training.objects:
+        why = UNMEASURED[unmeasured or "earlier"] if training is None else "those of the sample have no objects"
+        return f"It was not measured on its training pictures, because {why}."
+    result = f"{training.pictures:,} of them it {_result(training)}."
+    if not is_poor:
+        return f"On {training.pictures:,} of its training pictures it {_result(training)}."
+    if training.ap50 < FITTED:
+        return f"It fails on its training pictures, too: on {result}"
+    return f"It does well on its training pictures: on {result}"
+
+
+def _advice(quality: Quality | None, passes: str) -> str:
+    if quality is not None and quality.test.ap50 >= POOR and quality.chosen_on in ("base", "nothing"):
+        return (
+            "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you detect). A training or "
+            "a run without privacy chooses it on validation pictures."
+        )
+    stronger = f"more {passes} (`--{passes}`)"
+    if quality is None or quality.task != TASK:
+        stronger = f"a larger model and {stronger}"
+    elif quality.model != LARGEST:
+        stronger = f"the larger model (`--model {LARGEST}`) and {stronger}"
+    labels = "check that every object has a label, with the right class and a tight box"
+    pictures = "more and more varied pictures, like those on which it fails"
+    training = None if quality is None else quality.training
+    if training is None or not training.objects:
+        return f"Try {stronger} first, and {labels}. If that does not help, add {pictures}."
+    if training.ap50 < FITTED:
+        return f"More pictures will not help yet. Try {stronger}, and {labels}."
+    return (
+        f"More {passes} will not help. Add {pictures}, and check that the test pictures are labelled in the same way as the training "
+        "pictures."
+    )
+
+
+def _counted(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def _capital(text: str) -> str:
+    return text[0].upper() + text[1:]

@@ -1,0 +1,55 @@
+"""Read the pictures that a report shows from a data set's samples."""
+
+from collections.abc import Sequence
+from math import prod
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import DataIndex, SeenPicture
+from edgetrain.contracts.quality import ShownPart
+from edgetrain.federated.headers import read_header
+from edgetrain.history.facts import RunFacts
+from edgetrain.reporting.png import png
+from edgetrain.stores.base import ObjectStore
+
+#: Larger pictures are embedded at half their size, or less.
+MOST_PIXELS: Final = 400
+#: safetensors' type for stored pictures: bytes of red, green and blue.
+PIXELS: Final = "U8"
+CHANNELS: Final = 3
+
+
+def read_pictures(
+    store: ObjectStore, index: DataIndex, part: ShownPart, pictures: Sequence[SeenPicture]
+) -> dict[int, bytes]:
+    """Return these pictures as PNGs by their rows, read by ranges; none if the file is missing or has other content."""
+    file = index.test if part == "test" else index.validation
+    stored = store.find(file.key) if pictures and file is not None else None
+    if stored is None:
+        return {}
+    source = store.open(stored.key, version_id=stored.version_id, size=stored.size)
+    x = next((tensor for tensor in read_header(source).tensors if tensor.name == "x"), None)
+    if x is None or x.dtype != PIXELS or len(x.shape) != 1 + CHANNELS or x.shape[-1] != CHANNELS:
+        return {}
+    files = {}
+    for row in (picture.row for picture in pictures if picture.row < x.shape[0]):
+        pixels = bytearray(prod(x.shape[1:]))
+        source.read_into(x.begin + row * len(pixels), memoryview(pixels))
+        files[row] = png(_reduced(np.frombuffer(pixels, np.uint8).reshape(x.shape[1:])))
+    return files
+
+
+def pictures_of(data: ObjectStore, facts: RunFacts) -> dict[int, bytes]:
+    """Read a run's worst pictures. The report that a run stores has none: erasing a client could not remove them from it."""
+    worst = facts.quality
+    return {} if worst is None else read_pictures(data, facts.data, worst.pictures_of, worst.pictures)
+
+
+def _reduced(rgb: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
+    """Return a picture with at most MOST_PIXELS on each side, as the means of squares of pixels."""
+    step = min(-(-max(rgb.shape[:2]) // MOST_PIXELS), *rgb.shape[:2])
+    height, width = (side // step for side in rgb.shape[:2])
+    squares = rgb[: height * step, : width * step].reshape(height, step, width, step, CHANNELS)
+    return np.asarray(squares.mean((1, 3)).round(), np.uint8)

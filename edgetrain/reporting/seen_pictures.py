@@ -1,0 +1,85 @@
+"""Build the section of a detector's worst pictures, with their true and detected objects. The pictures are embedded in the page."""
+
+import base64
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.contracts import SeenPicture
+from edgetrain.contracts.quality import ShownPart
+from edgetrain.reporting import numbers
+from edgetrain.reporting.markup import Markup, element
+from edgetrain.reporting.sections import section
+
+TITLE: Final = "Detections"
+#: Size of a drawing, for pictures of any size.
+SIDE: Final = 288
+#: A caption with more objects than this counts them by class.
+MOST_NAMED: Final = 4
+
+
+def seen(
+    pictures: Sequence[SeenPicture], part: ShownPart, files: Mapping[int, bytes], labels: Sequence[str]
+) -> Markup | None:
+    """Build the section; None if there are no `files` of the pictures."""
+    shown = [picture for picture in pictures if picture.row in files]
+    if not shown:
+        return None
+    which = f"The {numbers.counted(len(shown), f'{part} picture')} with most missed objects and wrong boxes"
+    if shown[0].missed is None:
+        which = f"The first {numbers.counted(len(shown), 'picture')} of the test set"
+    return section(
+        "pictures",
+        TITLE,
+        element(
+            "p",
+            f"{which}, as the model receives them. ",
+            _key("truth", "correct boxes"),
+            _key("found", "detections"),
+            class_="lead",
+        ),
+        element("div", [_figure(picture, part, files[picture.row], labels) for picture in shown], class_="charts seen"),
+    )
+
+
+def _key(kind: str, text: str) -> Markup:
+    sample = element("svg", _outline(kind, 2, 2, 30, 10), viewBox="0 0 34 14", aria_hidden="true", class_="sample")
+    return element("span", sample, " ", text, class_="sampled")
+
+
+def _figure(picture: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[str]) -> Markup:
+    truths = _names_of(labels, picture.truths, scores=False)
+    detected = _names_of(labels, picture.found, scores=True)
+    address = "data:image/png;base64," + base64.b64encode(file).decode()
+    drawing = element(
+        "svg",
+        element("image", href=address, width=SIDE, height=SIDE, preserveAspectRatio="none"),
+        [_box(row, "truth") for row in picture.truths],
+        [_box(row, "found") for row in picture.found],
+        viewBox=f"0 0 {SIDE} {SIDE}",
+        role="img",
+        aria_label=f"{part.capitalize()} picture {picture.row}. Correct: {truths}. Detected: {detected}.",
+    )
+    errors = [element("strong", f"{picture.missed} missed, {picture.wrong} wrong"), element("br")]
+    caption = [None if picture.missed is None else errors, "Correct: ", truths, element("br"), "Detected: ", detected]
+    return element("figure", drawing, element("figcaption", caption))
+
+
+def _box(row: Sequence[float], kind: str) -> Markup:
+    _, _, xmin, ymin, xmax, ymax = row
+    return _outline(kind, *(round(SIDE * fraction, 1) for fraction in (xmin, ymin, xmax - xmin, ymax - ymin)))
+
+
+def _outline(kind: str, x: float, y: float, width: float, height: float) -> Markup:
+    """Draw a box on top of a lighter and wider one, so that it is visible on any background."""
+    place = {"x": x, "y": y, "width": width, "height": height}
+    return element("g", element("rect", **place, class_="ground"), element("rect", **place), class_=kind)
+
+
+def _names_of(labels: Sequence[str], rows: Sequence[Sequence[float]], *, scores: bool) -> str:
+    names = [labels[int(row[0])] if 0 <= row[0] < len(labels) else f"class {row[0]:g}" for row in rows]
+    if len(rows) > MOST_NAMED:
+        names = [f"{count}\u00a0{name}" for name, count in Counter(names).most_common()]
+    elif scores:
+        names = [f"{name} ({100 * row[1]:.0f}\u00a0%)" for name, row in zip(names, rows, strict=True)]
+    return ", ".join(names) or "nothing"

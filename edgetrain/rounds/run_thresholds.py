@@ -1,0 +1,31 @@
+"""The score threshold with which a run's detector is measured at the end, and published."""
+
+from edgetrain import keys
+from edgetrain.contracts import DetectorSpec, Manifest, RunRecord
+from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts.quality import ChosenOn
+from edgetrain.detection.centres import MIN_SCORE
+from edgetrain.stores.base import ObjectStore, read_record
+
+
+def threshold_of(models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn) -> tuple[float, ChosenOn]:
+    """Return the score threshold with its origin: the one that was `chosen`, the base version's, or the default."""
+    if chosen is not None:
+        return chosen, where
+    inherited, _ = base_thresholds(models, run)
+    return (MIN_SCORE, "nothing") if inherited is None else (inherited, "base")
+
+
+def base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
+    """Return the score threshold and the doubt score for a run that has chosen none: its base version's, unless it is private."""
+    base = run.input.base_version
+    if base is None or run.input.privacy is not None:
+        return None, None
+    detector = keys.model_file(run.task, base, keys.DETECTOR_FILE)
+    if models.find(detector) is None:
+        return None, None
+    manifest = read_record(models, keys.model_file(run.task, base, keys.MANIFEST_FILE), Manifest)
+    doubt_score = manifest.lineage.get(DOUBT_SCORE)
+    if not isinstance(doubt_score, float):
+        return None, None
+    return read_record(models, detector, DetectorSpec).min_score, doubt_score

@@ -1,0 +1,90 @@
+"""What a run records and publishes about its last detector."""
+
+import hashlib
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.contracts import DataIndex, FileEntry, Manifest, PublishModelRequest, RunRecord
+from edgetrain.contracts.quality import RunQuality
+from edgetrain.detection.findings import findings_in
+from edgetrain.detection.verdicts import verdict_on
+from edgetrain.federated import weights
+from edgetrain.history.reading import read_facts
+from edgetrain.reporting.page import report
+from edgetrain.rounds.publish_model import publish_model
+from edgetrain.rounds.run_quality import record_quality
+from edgetrain.runtime.metrics.evaluation import detections_in
+from edgetrain.stores.base import find_record, read_record
+from tests.unit.fakes.echoes import detections
+from tests.unit.rounds.conftest import RUN, Federation, put_data
+
+TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)
+
+
+def as_detector(world: Federation, run: RunRecord) -> None:
+    """Give the toy task the pictures of a detector whose answers are its input."""
+    _, x, y = detections()
+
+    def put(key: str, rows: slice) -> FileEntry:
+        body = weights.encode({"x": x[rows], "y": y[rows]})
+        world.stores.data.put(key, body)
+        return FileEntry(name="", key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+
+    index = read_record(world.stores.data, run.index_key, DataIndex)
+    clients = tuple(one.model_copy(update={"sha256": put(one.key, TRAINING).sha256}) for one in index.clients)
+    changes = {"test": put(index.test.key, TEST), "validation": put(keys.validation_data("toy", "d1"), VALIDATION)}
+    world.stores.indexes[run.index_key] = index.model_copy(update={"clients": clients, **changes})
+
+
+def ended(world: Federation, **given) -> tuple[RunQuality | None, Manifest]:
+    world.start(rounds=1, **given)
+    if "privacy" in given:
+        world.reserve()
+    world.play()
+    run = world.record(keys.run_record(RUN), RunRecord)
+    as_detector(world, run)
+    for _ in range(2):
+        record_quality(world.stores, world.sessions, detections()[0], run, 1)
+    published = publish_model(world.stores, PublishModelRequest(run_id=RUN))
+    manifest = read_record(world.stores.models, published.manifest_key, Manifest)
+    return find_record(world.runs, keys.round_quality(RUN, 1), RunQuality), manifest
+
+
+def test_a_run_measures_test_and_training_pictures_and_names_the_worst_validation_pictures(federation):
+    measured, manifest = ended(federation)
+    (program, x, y), quality = detections(), measured.quality
+    assert quality.test == findings_in(detections_in(program.spec, x[TEST]), y[TEST], program.spec.labels, 0.3)
+    assert (quality.chosen_on, quality.training.pictures) == ("nothing", 6 * 16)
+    assert measured.pictures_of == "validation"
+    for picture in measured.pictures:
+        assert picture.truths[0][2:] == pytest.approx(y[VALIDATION][picture.row, 0, 1:5], abs=1e-4)
+    page = report(read_facts(federation.stores, RUN))
+    assert verdict_on(manifest).summary in page
+    assert "A stored report has no pictures" in page
+
+
+PRIVATE = {"privacy": {"noise_multiplier": 1.0}, "clients_per_round": 10}
+
+
+def test_a_private_run_publishes_only_the_counts_of_a_public_test_set(federation):
+    measured, manifest = ended(federation, **PRIVATE)
+    assert (measured.quality.training, measured.pictures) == (None, ())
+    assert "a private run publishes nothing about them" in verdict_on(manifest).training
+
+
+def test_a_private_run_counts_nothing_in_its_clients_test_pictures(federation):
+    put_data(federation.stores, 10, {"kind": "leaf"})
+    measured, manifest = ended(federation, **PRIVATE)
+    assert (measured, "quality" in manifest.lineage) == (None, False)
+
+
+def test_a_run_that_protects_examples_measures_no_training_pictures(federation):
+    federation.start(rounds=1)
+    federation.play()
+    run = federation.record(keys.run_record(RUN), RunRecord)
+    run = run.model_copy(update={"input": run.input.model_copy(update={"example_privacy": {"epsilon": 3}})})
+    as_detector(federation, run)
+    record_quality(federation.stores, federation.sessions, detections()[0], run, 1)
+    measured = federation.record(keys.round_quality(RUN, 1), RunQuality)
+    assert (measured.quality.training, measured.quality.unmeasured, measured.pictures) == (None, "private", ())
