@@ -67,10 +67,13 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     watch.expect("409")
     confirm(tab, "Promote: version 2")
     expect(tab.get_by_role("dialog").get_by_role("alert")).to_contain_text("worse than a constant answer")
+    warning = "Warning: this version is a poor detector: its AP50 is 0.100."
+    expect(tab.get_by_role("dialog")).to_contain_text(warning)
     tab.get_by_label("Promote it anyway").check()
     tab.get_by_role("dialog").locator("[type=submit]").click()
-    expect(tab.locator("#models-status")).to_have_text("The endpoint serves version 2.")
+    expect(tab.locator("#models-status")).to_have_text(f"The endpoint serves version 2. {warning}")
     expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("served")
+    expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("poor")
     assert site.api.request("GET", f"/labels/{two_versions}").json()["version"] == 2
 
     tab.get_by_role("button", name="Promote: version 1").click()
