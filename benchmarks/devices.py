@@ -78,7 +78,7 @@ class Camera:
 
 def round_printer(progress: Callable[[str], None]) -> Callable[[RoundDocument], None]:
     """Return a function that passes a line about each finished round to `progress`."""
-    return lambda done: progress(f"round {done.round}: {listed(done.metrics)}")
+    return lambda done: progress(f"round {done.round}: {listed(done.metrics) or 'not measured'}")
 
 
 def train_on_devices(

@@ -20,7 +20,13 @@ if TYPE_CHECKING:
 def simulate(
     *,
     task: TaskName = None,
-    model: Annotated[str | None, typer.Option(help="The task's model to train.", show_default="the first")] = None,
+    model: Annotated[
+        str | None,
+        typer.Option(
+            help="The task's model to train.",
+            show_default="the first, or for a detector the one that suits its pictures",
+        ),
+    ] = None,
     run_options: dict[str, Any],
     input_file: InputFile = None,
     options: DataOptions,
