@@ -68,7 +68,7 @@ PACKAGES_OF = {
     **dict.fromkeys(("detect_objects", "send_feedback", "add_device_feedback"), ("numpy", "PIL")),
     **dict.fromkeys(("enrol_device", "authorise_device", "roll_out_model", "invite_to_fleet"), ("cryptography",)),
 }
-#: Processes pictures with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF.
+#: Processes pictures with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF, a random view.
 PICTURES = """
 import io, sys
 sys.path[:0] = sys.argv[1:]
@@ -90,6 +90,10 @@ try:
     shrink(written(Image.new("P", (9, 9)), "GIF"))
 except PictureInvalid:
     print("refused")
+import numpy as np
+from edgetrain.detection.views import STRONG, Views
+views = Views(np.zeros((1, 32, 32, 3), np.uint8), np.full((1, 2, 6), -1.0), STRONG)
+print("view", views.of(0, np.random.default_rng(0)).picture.min())
 """
 #: Reads a site's data in each format that needs a library, with only the layers.
 SITE = """
@@ -280,7 +284,7 @@ def test_the_pictures_layer_supports_the_accepted_formats(opt: Path) -> None:
         [sys.executable, "-I", "-S", "-c", PICTURES, str(opt / "python")], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stderr
-    assert done.stdout.split() == ["JPEG", "1024", "683", "PNG", "800", "600", "refused"]
+    assert done.stdout.split() == ["JPEG", "1024", "683", "PNG", "800", "600", "refused", "view", "0"]
 
 
 def test_a_site_reads_its_data_with_five_layers(archives: LayerArchives, tmp_path: Path) -> None:
