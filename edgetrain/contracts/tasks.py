@@ -19,8 +19,8 @@ Settings = TypeVar("Settings", bound=BaseModel)
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
 #: or objects in a picture.
 Kind = Literal["classification", "multilabel", "regression", "detection"]
-#: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, `centres` or `regions`
-#: (for detectors, `edgetrain.tasks.compiler.lowering.centres` and `regions`), or `own` for a function that the task defines.
+#: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, one of a detector's
+#: (`edgetrain.detection.centres.LOSSES`), or `own` for a function that the task defines.
 LossName = Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")]
 
 

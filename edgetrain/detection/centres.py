@@ -23,6 +23,8 @@ OBJECT_SIZE: Final = 0.25
 NO_CENTRE: Final = -30.0
 #: The score threshold of a detector for which none was chosen on validation pictures.
 MIN_SCORE: Final = 0.3
+#: The losses of such networks. Each has a module in `edgetrain.tasks.compiler.lowering`.
+LOSSES: Final = ("centres", "regions", "soft_regions")
 BOXES: Final = "boxes"
 LOGITS: Final = "logits"
 

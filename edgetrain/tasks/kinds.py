@@ -6,6 +6,7 @@ from typing import Any, Final, Generic, TypeVar, cast, get_args
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TensorSpec, find_metric
 from edgetrain.contracts.metrics import ENDINGS
+from edgetrain.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.runtime.metrics.task_metrics import can_measure
 
 Found = TypeVar("Found")
@@ -15,7 +16,6 @@ CLASSES: Final = "softmax_cross_entropy"
 OWN: Final = "own"
 #: Losses of logits that are not probabilities.
 OF_LOGITS: Final = ("hinge", "squared_hinge", "categorical_hinge")
-OF_DETECTORS: Final = ("centres", "regions")
 #: Keras's name of a loss -> the kind of tasks that it is for. The binary losses are also for two classes with a single logit.
 LOSSES: Final[dict[str, Kind]] = {
     **dict.fromkeys(

@@ -7,13 +7,14 @@ from typing import Final
 
 from edgetrain.contracts import PlanStep, TaskSpec
 from edgetrain.detection.centres import BOX_NUMBERS, OBJECT_NUMBERS
+from edgetrain.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.native.shapes import KINDS, Image, Misfit, Shapes, image_of
 
 #: In the order of their numbers in C.
 LOSSES: Final = (
     *("softmax_cross_entropy", "binary_crossentropy", "mean_squared_error", "mean_absolute_error", "huber"),
-    *("hinge", "squared_hinge", "centres", "regions"),
+    *("hinge", "squared_hinge", *OF_DETECTORS),
 )
 #: Elements of one array, over a whole batch: C has offsets of 32 bits.
 MOST_ELEMENTS: Final = 2**31 - 1
@@ -115,7 +116,7 @@ def _check_loss(spec: TaskSpec, answer: Image, computed: Image) -> None:
     if spec.loss not in LOSSES or len(spec.y) != 1:
         raise ProgramInvalid(f"the plan in task.json has no last step for the loss {spec.loss} of {len(spec.y)} labels")
     labels = spec.y[0].size
-    if spec.loss in ("centres", "regions"):
+    if spec.loss in OF_DETECTORS:
         fits = answer == computed and answer.channels > BOX_NUMBERS and not (labels % OBJECT_NUMBERS or spec.steps)
     else:
         fits = answer.size == labels * (answer.channels if spec.loss == "softmax_cross_entropy" else 1)

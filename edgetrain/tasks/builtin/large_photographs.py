@@ -32,7 +32,7 @@ class LargePhotographDetection(Detection):
     """Pictures of any size, scaled to 512 x 512 pixels. Derive a task from this class to change its settings or its head."""
 
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
-    loss: ClassVar[LossName] = "regions"
+    loss: ClassVar[LossName] = "soft_regions"
     validation_share: ClassVar[float] = limits.VALIDATION_SHARE
     client: ClassVar[ClientSettings] = ClientSettings(
         epochs=1,

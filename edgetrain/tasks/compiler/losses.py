@@ -13,13 +13,11 @@ import keras
 import tensorflow as tf
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TaskSpec
-from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.metrics.task_metrics import is_single_logit
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiled.outputs import one_hot
-from edgetrain.tasks.compiler.lowering.centres import losses_and_gradient
-from edgetrain.tasks.compiler.lowering.losses import TARGETS
+from edgetrain.tasks.compiler.lowering.losses import DETECTOR_LOSSES
 from edgetrain.tasks.kinds import CLASSES, OF_LOGITS, OWN, loss_named
 
 Tensor = Any
@@ -38,22 +36,20 @@ def softmax_cross_entropy(labels: Tensor, logits: Tensor) -> Tensor:
 def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
     """Return the loss for objects [batch, most, 6] and a detector's output [batch, height, width, classes + 4].
 
-    See `edgetrain.tasks.compiler.lowering.centres` and `regions`. The batch's size must be known when the function is traced.
+    `name` is a module in `edgetrain.tasks.compiler.lowering`. The batch's size must be known when the function is traced.
     """
 
     @tf.custom_gradient  # type: ignore[untyped-decorator]
     def loss(by_place: Tensor) -> tuple[Tensor, Callable[[Tensor], Tensor]]:
-        height, width, batch, channels = by_place.shape
-        targets = TARGETS[name](tf.cast(objects, tf.float32), height, width, channels - BOX_NUMBERS)
-        losses, gradient = losses_and_gradient(by_place, targets)
-        return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, batch, 1])
+        losses, gradient = DETECTOR_LOSSES[name](by_place, tf.cast(objects, tf.float32))
+        return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, by_place.shape[2], 1])
 
     return loss(tf.transpose(answer, [1, 2, 0, 3]))
 
 
 KERAS_LOSSES: Final[Mapping[str, LossFunction]] = {
     "softmax_cross_entropy": softmax_cross_entropy,
-    **{name: partial(centres, name=name) for name in TARGETS},
+    **{name: partial(centres, name=name) for name in DETECTOR_LOSSES},
 }
 
 

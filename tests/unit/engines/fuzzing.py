@@ -16,6 +16,7 @@ from pydantic import ValidationError
 
 from edgetrain.contracts import SAMPLE_WEIGHT, Kind, PlanStep, TaskSpec
 from edgetrain.contracts.plans import PlannedActivation
+from edgetrain.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.native import structures
 from edgetrain.runtime.native.engine import NativeEngine
@@ -114,7 +115,7 @@ def grown(rng: Random):
     kind, y = "regression", list(images[-1])
     if loss == LOSSES[0]:
         kind, y = "classification", y[:2]
-    elif loss in ("centres", "regions"):
+    elif loss in OF_DETECTORS:
         kind, y = "detection", [rng.randint(1, 4), 6]
     return {
         "task": "fuzzed",

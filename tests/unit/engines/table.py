@@ -504,4 +504,5 @@ PLANNED: dict[str, Entry] = {
     "weighted numbers": with_loss("huber", "regression", (2, 3), weighted=True),
     "centres": detector("centres"),
     "regions": detector("regions", layers.BatchNormalization),
+    "soft regions": detector("soft_regions"),
 }

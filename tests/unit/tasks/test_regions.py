@@ -1,4 +1,4 @@
-"""The loss `regions`, compared with a direct implementation of its formulas that TensorFlow differentiates."""
+"""The losses `regions` and `soft_regions`, compared with a direct implementation of their formulas that TensorFlow differentiates."""
 
 from functools import cache
 
@@ -46,19 +46,44 @@ def plain_loss(answer, rows):
     return focal + tf.reduce_sum(weights * tf.abs(answer[..., CLASSES:] - boxes))
 
 
+def plain_soft_loss(answer, rows):
+    """Return `soft_regions` for one picture's output."""
+    cells = len(answer)
+    heat, _, crowded = plain_targets(rows, cells, regions.LEAST_SPREAD)
+    boxes, box_weights = plain_boxes(rows, cells)
+    weights, names, owners = np.ones_like(heat) * (1 - crowded[..., None]), np.zeros_like(heat), {}
+    for label, *box, crowd in np.asarray(rows, np.float64):
+        if label >= 0 and not crowd:
+            bump = plain_targets([(0, *box, 0)], cells, regions.LEAST_SPREAD)[0][..., 0]
+            for cell in np.ndindex(bump.shape):
+                if bump[cell] > owners.get(cell, [0.02])[0]:
+                    owners[cell] = bump[cell], bump.sum(), int(label)
+    for cell, (bump, total, label) in owners.items():
+        weights[cell][label], names[cell][label] = min(1, 4 / total), bump / total
+    logits = answer[..., :CLASSES]
+    entropy = -heat * tf.math.log_sigmoid(logits) - (1 - heat) * tf.math.log_sigmoid(-logits)
+    of_classes = weights * (heat - tf.sigmoid(logits)) ** 2 * entropy - names * tf.nn.log_softmax(logits)
+    of_boxes = box_weights * (1.5 / regions.BOX_WEIGHT) * tf.abs(answer[..., CLASSES:] - boxes)
+    return tf.reduce_sum(of_classes) + tf.reduce_sum(of_boxes)
+
+
+PLAIN = {"regions": plain_loss, "soft_regions": plain_soft_loss}
+
+
 @cache
-def detector() -> Exported:
+def detector(loss) -> Exported:
     small = test_centres.detector()
-    spec = small.spec.model_copy(update={"loss": "regions"})
+    spec = small.spec.model_copy(update={"loss": loss})
     return Exported(small.model, spec, exporting.export_program(small.model, spec))
 
 
 @pytest.mark.parametrize("name", PICTURES)
-def test_loss_and_gradient_follow_the_formulas(name):
+@pytest.mark.parametrize("loss", PLAIN)
+def test_loss_and_gradient_follow_the_formulas(name, loss):
     answer = tf.Variable(np.random.default_rng(2).normal(0, 3, (1, FINE, FINE, CLASSES + 4)).astype(np.float32))
     with tf.GradientTape(persistent=True) as tape:
-        found = tf.reduce_sum(centres(tf.constant(objects_of(name)), answer, "regions"))
-        wanted = plain_loss(tf.cast(answer[0], tf.float64), PICTURES[name])
+        found = tf.reduce_sum(centres(tf.constant(objects_of(name)), answer, loss))
+        wanted = PLAIN[loss](tf.cast(answer[0], tf.float64), PICTURES[name])
     assert float(found) == pytest.approx(float(wanted), rel=1e-5)
     np.testing.assert_allclose(tape.gradient(found, answer), tape.gradient(wanted, answer), rtol=1e-3, atol=1e-5)
 
@@ -80,12 +105,13 @@ def test_classes_are_processed_in_groups_if_there_are_many(monkeypatch):
 @pytest.mark.parametrize(
     "names", [("one", "none", "three", "a crowd"), ("two in one cell", "a centre between cells") * 2]
 )
-def test_programs_learn_as_tensorflow_does(names):
-    program, objects, mask = detector(), objects_of(*names), np.array([1, 1, 1, 0], np.float32)
+@pytest.mark.parametrize("kind", PLAIN)
+def test_programs_learn_as_tensorflow_does(names, kind):
+    program, objects, mask = detector(kind), objects_of(*names), np.array([1, 1, 1, 0], np.float32)
     x = np.random.default_rng(3).standard_normal((BATCH, 2 * CELLS, 2 * CELLS, 2)).astype(np.float32)
     with tf.GradientTape() as tape:
         answers = tf.cast(program.model(x, training=True), tf.float64)
-        loss = tf.reduce_mean([plain_loss(answers[row], objects[row]) for row in range(3)])
+        loss = tf.reduce_mean([PLAIN[kind](answers[row], objects[row]) for row in range(3)])
     wanted = tape.gradient(loss, [variable.value for variable in program.model.trainable_variables])
     found = program.run(
         signatures.GRADIENTS, program.weights, x=x, y=objects, mask=mask, learning_rate=np.float32(RATE)
@@ -95,5 +121,6 @@ def test_programs_learn_as_tensorflow_does(names):
         np.testing.assert_allclose(found[signatures.gradient(i)], RATE * gradient, rtol=1e-3, atol=1e-5, err_msg=name)
 
 
-def test_the_step_is_one_partition():
-    assert partitions(detector().only(signatures.GRADIENTS)) == (1, set())
+@pytest.mark.parametrize("loss", PLAIN)
+def test_the_step_is_one_partition(loss):
+    assert partitions(detector(loss).only(signatures.GRADIENTS)) == (1, set())

@@ -1,4 +1,4 @@
-/* The losses `centres` and `regions` of a detector. `edgetrain/tasks/compiler/lowering/centres.py` and `regions.py` explain them. */
+/* The losses `centres`, `regions` and `soft_regions` of a detector. Their modules in `edgetrain/tasks/compiler/lowering/` explain them. */
 #ifndef EDGETRAIN_DETECTION
 #define EDGETRAIN_DETECTION
 

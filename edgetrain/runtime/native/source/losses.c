@@ -49,7 +49,7 @@ static double by_number(int kind, const float *z, const float *y, long count, fl
 
 double mean_loss(const Network *net, const Node *last, int batch) {
     const Description *about = &net->about;
-    const int is_detector = about->loss == CENTRES || about->loss == REGIONS;
+    const int is_detector = about->loss >= CENTRES;
     /* A row has one weight: it is a step with its class, or else an example or a step with all its numbers. */
     const long each = about->loss == SOFTMAX ? about->label_size : most(1, about->factor_size), size = last->size / each;
     const long labels = about->label_size / each, terms = (net->is_private ? 1 : batch) * (is_detector ? 1 : about->label_size);

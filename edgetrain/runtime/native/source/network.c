@@ -92,7 +92,7 @@ static int64_t lay(Network *net, Room room) {
         EACH_NODE if (node->slot == slot) node->due = due;
     }
     scratch = (Room){0, 0};
-    if (about->loss == CENTRES || about->loss == REGIONS) lay_detection(net->nodes[about->step_count].step.out, &scratch);
+    if (about->loss >= CENTRES) lay_detection(net->nodes[about->step_count].step.out, &scratch);
     net->scratch.base = (uintptr_t)take(&room, most((long)most_scratch, (long)scratch.used));
     return (int64_t)room.used;
 }

@@ -5,7 +5,7 @@ import tensorflow as tf
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
 from edgetrain.tasks.compiler.losses import KerasLoss
 from edgetrain.tasks.compiler.lowering.blocks import ImageShape, RowsBlock
-from edgetrain.tasks.compiler.lowering.losses import FAST_LOSSES, TARGETS, CentreLoss
+from edgetrain.tasks.compiler.lowering.losses import DETECTOR_LOSSES, FAST_LOSSES, CentreLoss
 
 
 def loss_and_derivative(
@@ -29,7 +29,7 @@ def loss_and_derivative(
         share = tf.maximum(tf.reduce_sum(weights), 1.0) / labels
         loss, derivative = FAST_LOSSES[name](rows, y, weights, learning_rate * share)
         return rows, loss * share, derivative
-    if name in TARGETS:
+    if name in DETECTOR_LOSSES:
         batch, height, width, channels = answer.shape
         image = ImageShape(height, width, channels, batch)
         rows = RowsBlock(image).forward(answer, [])

@@ -5,11 +5,12 @@ zero has loss 0 and gradient 0.
 """
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Final, Protocol
 
 import tensorflow as tf
 
-from edgetrain.tasks.compiler.lowering import centres, regions
+from edgetrain.tasks.compiler.lowering import centres, regions, soft_regions
 from edgetrain.tasks.compiler.lowering.blocks import ImageShape
 from edgetrain.tasks.compiler.lowering.centres import BOX_NUMBERS, Targets, losses_and_gradient
 from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, positive
@@ -102,10 +103,17 @@ FAST_LOSSES: Final[Mapping[str, Loss]] = {
     "squared_hinge": NumberLoss(_squared_hinge),
 }
 
-#: The losses of detectors differ in their targets: functions of the objects, the map's height and width, and the number of classes.
-TARGETS: Final[Mapping[str, Callable[[Tensor, int, int, int], Targets]]] = {
-    "centres": centres.targets_of,
-    "regions": regions.targets_of,
+
+def _focal(targets_of: Callable[[Tensor, int, int, int], Targets], z: Tensor, objects: Tensor) -> tuple[Tensor, Tensor]:
+    height, width, _, channels = z.shape
+    return losses_and_gradient(z, targets_of(objects, height, width, channels - BOX_NUMBERS))
+
+
+#: For an output [height, width, batch, classes + 4] and objects [batch, most, 6], these return each picture's loss and the gradient.
+DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, Tensor], tuple[Tensor, Tensor]]]] = {
+    "centres": partial(_focal, centres.targets_of),
+    "regions": partial(_focal, regions.targets_of),
+    "soft_regions": soft_regions.losses_and_gradient,
 }
 
 
@@ -113,13 +121,12 @@ class CentreLoss:
     """The loss for a map of centres and boxes, in rows, and objects [batch, most, 6] (`edgetrain.tasks.compiler.lowering.centres`)."""
 
     def __init__(self, shape: ImageShape, name: str) -> None:
-        self._shape, self._targets_of = shape, TARGETS[name]
+        self._shape, self._loss = shape, DETECTOR_LOSSES[name]
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
         """See `Loss`."""
         s = self._shape
-        targets = self._targets_of(y, s.height, s.width, s.channels - BOX_NUMBERS)
-        losses, gradient = losses_and_gradient(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]), targets)
+        losses, gradient = self._loss(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]), y)
         share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
         weight = tf.reshape(mask * (learning_rate * share), [1, 1, s.batch, 1])
         return tf.reduce_sum(losses * mask) * share, tf.reshape(gradient * weight, s.rows)

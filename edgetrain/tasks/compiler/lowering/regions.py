@@ -30,48 +30,67 @@ RANK_STEP: Final = 2.0**-20
 PAIRS_AT_ONCE: Final = 256
 
 
-def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
-    """Return the targets for `objects` [batch, most, 6] (see `edgetrain.detection.centres`) on a map of height x width cells."""
-    batch, most = objects.shape[:2]
-    numbers = tf.reshape(tf.transpose(objects, [2, 0, 1]), [OBJECT_NUMBERS, batch * most])
-    label, xmin, ymin, xmax, ymax, crowd = (tf.slice(numbers, [i, 0], [1, batch * most]) for i in range(OBJECT_NUMBERS))
-    is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
-    down, right = axis_of(ymin, ymax, height, LEAST_SPREAD), axis_of(xmin, xmax, width, LEAST_SPREAD)
+class Regions:
+    """The cells that belong to `objects` [batch, most, 6] (see `edgetrain.detection.centres`) on a map of height x width cells.
 
-    def by_picture(rows: Tensor) -> Tensor:
+    `targets` have this `box_weight`. `bumps` and `owned` are [batch, cells, most], `is_of_class` is [batch, classes, most], and `share`
+    [1, batch * most] is the box weight divided by the sum of an object's bump.
+    """
+
+    def __init__(self, objects: Tensor, height: int, width: int, classes: int, box_weight: float) -> None:
+        batch, most = objects.shape[:2]
+        self._batch, self._most, self._map = batch, most, (height, width)
+        numbers = tf.reshape(tf.transpose(objects, [2, 0, 1]), [OBJECT_NUMBERS, batch * most])
+        label, xmin, ymin, xmax, ymax, crowd = (
+            tf.slice(numbers, [i, 0], [1, batch * most]) for i in range(OBJECT_NUMBERS)
+        )
+        is_object = tf.minimum(tf.nn.relu(label + 1.0), 1.0)
+        down, right = axis_of(ymin, ymax, height, LEAST_SPREAD), axis_of(xmin, xmax, width, LEAST_SPREAD)
+
+        rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
+        bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
+        names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
+        self.is_of_class = self.by_picture(tf.nn.relu(1.0 - tf.abs(label - names)))
+        # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition, and make it heat - 1.
+        heat = _highest_by_class(bumps, self.is_of_class)
+
+        extents = [tf.maximum(ymax - ymin, LEAST_EXTENT), tf.maximum(xmax - xmin, LEAST_EXTENT)]
+        middles = [(ymin + ymax) * (height / 2), (xmin + xmax) * (width / 2)]
+        boxes = concat([*middles, *(tf.math.log(extent * (1 / OBJECT_SIZE)) for extent in extents)], 0)
+        self.share = box_weight / (
+            tf.reduce_sum(down.bumps, 0, keepdims=True) * tf.reduce_sum(right.bumps, 0, keepdims=True)
+        )
+        of_centre = [
+            self.share * tf.minimum((2 / cells) / extent, 1.0) for extent, cells in zip(extents, self._map, strict=True)
+        ]
+        weights = concat([*of_centre, self.share, self.share], 0)
+        self.bumps = self.by_picture(bumps)
+        self.owned = _owners(self.bumps)
+        cell_middles = np.zeros((height, width, 1, 4), np.float32)
+        cell_middles[:, :, 0, :2] = np.moveaxis(np.mgrid[:height, :width], 0, -1) + 0.5
+
+        crowds = matmul(
+            self.by_picture(down.inside * (is_object * crowd)), self.by_picture(right.inside), adjoint_b=True
+        )
+        self.targets = Targets(
+            heat=tf.reshape(heat, [height, width, batch, classes]),
+            boxes=self.by_place(matmul(self.owned, self.by_picture(boxes), adjoint_b=True)) - cell_middles,
+            centres=self.by_place(matmul(self.owned * self.bumps, self.by_picture(weights), adjoint_b=True)),
+            counted=self.by_place(1.0 - tf.minimum(crowds, 1.0)),
+        )
+
+    def by_picture(self, rows: Tensor) -> Tensor:
         """Convert [n, batch * most] into [batch, n, most]."""
-        return tf.transpose(tf.reshape(rows, [-1, batch, most]), [1, 0, 2])
+        return tf.transpose(tf.reshape(rows, [-1, self._batch, self._most]), [1, 0, 2])
 
-    def by_place(cells: Tensor) -> Tensor:
+    def by_place(self, cells: Tensor) -> Tensor:
         """Convert [batch, cells, n] into [height, width, batch, n]."""
-        return tf.transpose(tf.reshape(cells, [batch, height, width, -1]), [1, 2, 0, 3])
+        return tf.transpose(tf.reshape(cells, [self._batch, *self._map, -1]), [1, 2, 0, 3])
 
-    rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
-    bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
-    names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
-    # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition, and make it heat - 1.
-    heat = _highest_by_class(bumps, by_picture(tf.nn.relu(1.0 - tf.abs(label - names))))
 
-    extents = [tf.maximum(ymax - ymin, LEAST_EXTENT), tf.maximum(xmax - xmin, LEAST_EXTENT)]
-    middles = [(ymin + ymax) * (height / 2), (xmin + xmax) * (width / 2)]
-    boxes = concat([*middles, *(tf.math.log(extent * (1 / OBJECT_SIZE)) for extent in extents)], 0)
-    share = BOX_WEIGHT / (tf.reduce_sum(down.bumps, 0, keepdims=True) * tf.reduce_sum(right.bumps, 0, keepdims=True))
-    of_centre = [
-        share * tf.minimum((2 / cells) / extent, 1.0) for extent, cells in zip(extents, (height, width), strict=True)
-    ]
-    weights = concat([*of_centre, share, share], 0)
-    bumps = by_picture(bumps)
-    owned = _owners(bumps)
-    cell_middles = np.zeros((height, width, 1, 4), np.float32)
-    cell_middles[:, :, 0, :2] = np.moveaxis(np.mgrid[:height, :width], 0, -1) + 0.5
-
-    crowds = matmul(by_picture(down.inside * (is_object * crowd)), by_picture(right.inside), adjoint_b=True)
-    return Targets(
-        heat=tf.reshape(heat, [height, width, batch, classes]),
-        boxes=by_place(matmul(owned, by_picture(boxes), adjoint_b=True)) - cell_middles,
-        centres=by_place(matmul(owned * bumps, by_picture(weights), adjoint_b=True)),
-        counted=by_place(1.0 - tf.minimum(crowds, 1.0)),
-    )
+def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Targets:
+    """Return the targets for `objects` [batch, most, 6] on a map of height x width cells."""
+    return Regions(objects, height, width, classes, BOX_WEIGHT).targets
 
 
 def _highest_by_class(bumps: Tensor, is_of_class: Tensor) -> Tensor:

@@ -17,7 +17,7 @@ from edgetrain.tasks.compiler.lowering.dense import (
     FlattenInputBlock,
     ReluBlock,
 )
-from edgetrain.tasks.compiler.lowering.losses import FAST_LOSSES, TARGETS, CentreLoss
+from edgetrain.tasks.compiler.lowering.losses import DETECTOR_LOSSES, FAST_LOSSES, CentreLoss
 from edgetrain.tasks.compiler.lowering.network import Network, Part
 from edgetrain.tasks.compiler.lowering.pooling import Pool, PoolBlock
 from edgetrain.tasks.compiler.lowering.rescaling import RescaleBlock
@@ -63,7 +63,7 @@ def lower(model: Any, batch: int, loss: LossName = "softmax_cross_entropy") -> N
         parts.append(Part(row.sources, Chain(walk.blocks())))
         ends.append(walk.seen)
     last, image = parts[-1].chain.blocks[-1:], ends[-1].image
-    if loss in TARGETS:
+    if loss in DETECTOR_LOSSES:
         if image is None or not any(isinstance(block, ConvBlock) and not block.relu for block in last):
             raise refused(layers_in_order(model)[-1], "a detector must end in a Conv2D without activation")
         return Network(parts, CentreLoss(image, loss), image)

@@ -1,0 +1,63 @@
+"""The loss `soft_regions`, and its gradient: every cell of an object's region learns its score, its class and its box.
+
+With `regions`, one cell of an object learns a high score. In varied scenes, that is too little to learn from. With Y, the regions and the
+boxes' errors as in `edgetrain.tasks.compiler.lowering.regions`, S the sum of an object's bump, and p = sigmoid(z), the loss of a picture is
+the sum of
+
+    -w (Y - p)^2 (Y log p + (1 - Y) log(1 - p))     over all cells and classes
+    -Y / S log softmax(z)[the object's class]       over the cells of each region
+    the boxes' errors, with this module's BOX_WEIGHT
+
+The first is the quality focal loss of X. Li et al., "Generalized Focal Loss" (NeurIPS 2020), with the bump as its target. w is
+min(1, FULL_CELLS / S) for an object's class in its region, so that large objects do not outweigh small ones. Elsewhere it is 0 in a crowd,
+and otherwise 1. The second sets the classes against each other while all scores are still low.
+"""
+
+from typing import Final
+
+import tensorflow as tf
+
+from edgetrain.detection.centres import BOX_NUMBERS
+from edgetrain.tasks.compiler.lowering.centres import box_losses_and_gradient
+from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
+from edgetrain.tasks.compiler.lowering.regions import Regions
+
+BOX_WEIGHT: Final = 1.5
+#: The scores of an object count at most as much as this many cells.
+FULL_CELLS: Final = 4.0
+
+
+def losses_and_gradient(z: Tensor, objects: Tensor) -> tuple[Tensor, Tensor]:
+    """Return the loss of each picture, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
+    height, width, batch, channels = z.shape
+    classes = channels - BOX_NUMBERS
+    regions = Regions(objects, height, width, classes, BOX_WEIGHT)
+    targets, per_bump = regions.targets, regions.by_picture(regions.share * (1 / BOX_WEIGHT))
+
+    def by_class(cells: Tensor) -> Tensor:
+        return regions.by_place(matmul(cells, regions.is_of_class, adjoint_b=True))
+
+    own, evened = by_class(regions.owned), by_class(regions.owned * tf.minimum(per_bump * FULL_CELLS, 1.0))
+    logits = tf.slice(z, [0, 0, 0, 0], [height, width, batch, classes])
+    scores, d_scores = _quality_focal(logits, targets.heat, targets.counted - targets.counted * own + evened)
+    names, d_names = _cross_entropy(logits, by_class(regions.owned * regions.bumps * per_bump))
+    apart = tf.slice(z, [0, 0, 0, classes], [height, width, batch, BOX_NUMBERS]) - targets.boxes
+    boxes, d_boxes = box_losses_and_gradient(apart, targets.centres)
+    losses = tf.reduce_sum(scores + names, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3])
+    return losses, concat([d_scores + d_names, d_boxes])
+
+
+def _quality_focal(logits: Tensor, wanted: Tensor, weights: Tensor) -> tuple[Tensor, Tensor]:
+    p = tf.sigmoid(logits)
+    entropy = tf.nn.relu(logits) - wanted * logits + tf.math.log(1.0 + tf.exp(-tf.abs(logits)))
+    error = p - wanted
+    weighted = weights * error
+    return weighted * error * entropy, weighted * (error * error + 2.0 * (p - p * p) * entropy)
+
+
+def _cross_entropy(logits: Tensor, wanted: Tensor) -> tuple[Tensor, Tensor]:
+    """Return the losses and their gradient. `wanted` has a cell's weight at its class."""
+    below = logits - tf.reduce_max(logits, 3, keepdims=True)
+    powers = tf.exp(below)
+    total = tf.reduce_sum(powers, 3, keepdims=True)
+    return wanted * (tf.math.log(total) - below), powers * (tf.reduce_sum(wanted, 3, keepdims=True) / total) - wanted
