@@ -118,7 +118,7 @@ def _advice(quality: Quality | None, passes: str) -> str:
     if quality is None or quality.task != TASK:
         stronger = f"a larger model and {stronger}"
     elif quality.model != LARGEST:
-        stronger = f"the larger model (`--model {LARGEST}`) and {stronger}"
+        stronger = f"the larger model (import or build with `--model {LARGEST}`) and {stronger}"
     labels = "check that every object has a label, with the right class and a tight box"
     pictures = "more and more varied pictures, like those on which it fails"
     training = None if quality is None else quality.training

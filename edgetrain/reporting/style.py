@@ -50,8 +50,8 @@ svg text{fill:var(--soft);font-size:11.5px;font-family:inherit}.grid{stroke:var(
 .bar{fill:var(--l0)}.stripe{stroke:var(--l1);stroke-width:1.6;fill:none}.refused{stroke:var(--l1)}
 .shares{display:block;width:9rem;height:.9rem}.share-0{fill:var(--l0)}.share-1{fill:var(--l1)}
 .seen{grid-template-columns:repeat(auto-fit,minmax(min(100%,13rem),1fr))}.seen figcaption{font-weight:400;font-size:.875rem}
-.truth rect,.found rect{fill:none;stroke:#14612f;stroke-width:2}.found rect{stroke:#a3184f;stroke-dasharray:6 3}
-.truth .ground,.found .ground{stroke:#fff;stroke-width:5;stroke-dasharray:none;opacity:.75}
+.truth rect,.found rect{fill:none;stroke:#14612f;stroke-width:1.4}.found rect{stroke:#a3184f;stroke-dasharray:6 3}
+.truth .ground,.found .ground{stroke:#fff;stroke-width:3;stroke-dasharray:none;opacity:.75}
 .sampled{white-space:nowrap;margin-right:1rem}.sample{width:34px;height:14px;vertical-align:middle}
 .key{display:flex;flex-wrap:wrap;gap:.1rem 1rem;list-style:none;padding:0;margin:.35rem 0 0;font-size:.875rem}
 .key li{display:flex;align-items:center;gap:.4rem}.key svg{width:34px;height:14px;flex:none}

@@ -16,7 +16,7 @@ def warning(verdict: Verdict | None) -> Markup | None:
     if verdict is None or verdict.warning is None:
         return None
     link = element("a", "What to try", href="#verdict")
-    return element("div", element("p", element("strong", verdict.warning), " ", link), class_="alert")
+    return element("div", element("p", element("strong", _marked_up(verdict.warning)), " ", link), class_="alert")
 
 
 def how_good(verdict: Verdict | None) -> Markup | None:
@@ -27,14 +27,15 @@ def how_good(verdict: Verdict | None) -> Markup | None:
     return section(
         "verdict",
         TITLE,
-        [element("p", _with_code(sentence)) for sentence in verdict.sentences()],
+        [element("p", _marked_up(sentence)) for sentence in verdict.sentences()],
         None if quality is None or not quality.test.classes else _by_class(quality),
     )
 
 
-def _with_code(sentence: str) -> list[str]:
-    """Return the parts of a sentence, with those between backticks as code."""
-    return [element("code", part) if number % 2 else part for number, part in enumerate(sentence.split("`"))]
+def _marked_up(sentence: str) -> list[str]:
+    """Return the parts of a sentence, with those between backticks as code. No line ends before a per cent sign."""
+    parts = sentence.replace(" %", "\u00a0%").split("`")
+    return [element("code", part) if number % 2 else part for number, part in enumerate(parts)]
 
 
 def _by_class(quality: Quality) -> Markup:

@@ -71,7 +71,9 @@ class TrainingFacts:
 
     @property
     def kept_epoch(self) -> int | None:
-        """Return the epoch whose weights were kept: the first with the lowest validation loss."""
+        """Return the epoch whose weights were kept: the first with the lowest validation loss, or without `patience` the last."""
+        if self.scored and not self.record.input.patience:
+            return len(self.scored.history) or None
         losses = [epoch.get("validation_loss") for epoch in self.scored.history] if self.scored else []
         known = [loss for loss in losses if loss is not None]
         return losses.index(min(known)) + 1 if known else None

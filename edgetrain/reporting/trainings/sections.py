@@ -59,9 +59,8 @@ def learning(facts: TrainingFacts) -> Markup | None:
         return None
     names = list(dict.fromkeys(name for epoch in history for name in epoch))
     kept = facts.kept_epoch
-    remark = (
-        "" if kept is None else f" The model has the weights of epoch {kept}, which has the lowest validation loss."
-    )
+    which = "which has the lowest validation loss" if facts.record.input.patience else "the last one"
+    remark = "" if kept is None else f" The model has the weights of epoch {kept}, {which}."
     return section(
         "learning",
         "Training",

@@ -116,8 +116,8 @@ def test_a_poor_detector_that_fails_on_its_training_pictures_too():
             "(AP50 0.340)."
         ),
         (
-            "More pictures will not help yet. Try the larger model (`--model mobilenet-large`) and more epochs (`--epochs`), and check "
-            "that every object has a label, with the right class and a tight box."
+            "More pictures will not help yet. Try the larger model (import or build with `--model mobilenet-large`) and more epochs "
+            "(`--epochs`), and check that every object has a label, with the right class and a tight box."
         ),
     ]
     assert verdict.warning.startswith("Warning: this version is a poor detector: it finds 36 % of the objects; 65 %")

@@ -56,6 +56,13 @@ def test_a_poor_detector_has_a_warning_its_classes_and_its_worst_pictures() -> N
     assert "Warning" not in page_of(promoted()).text
 
 
+def test_without_patience_the_last_epoch_is_kept() -> None:
+    trained = begun(patience=0)
+    score(trained, history=({"validation_loss": 1.0}, {"validation_loss": 2.0}))
+    trained.end("REJECTED", version=2)
+    assert "The model has the weights of epoch 2, the last one." in page_of(trained).text
+
+
 def test_a_job_costs_the_time_that_is_billed() -> None:
     trained = promoted()
     assert "$0.23 on AWS by the list prices" in page_of(trained).text

@@ -60,7 +60,7 @@ def test_a_run_measures_test_and_training_pictures_and_names_the_worst_validatio
     for picture in measured.pictures:
         assert picture.truths[0][2:] == pytest.approx(y[VALIDATION][picture.row, 0, 1:5], abs=1e-4)
     page = report(read_facts(federation.stores, RUN))
-    assert verdict_on(manifest).summary in page
+    assert verdict_on(manifest).summary in page.replace("\u00a0", " ")
     assert "A stored report has no pictures" in page
 
 

@@ -73,7 +73,7 @@ def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_pictures(federa
         True,
         True,
     )
-    assert result.verdict.summary in result.report
+    assert result.verdict.summary in result.report.replace("\u00a0", " ")
     assert 'aria-label="Validation picture ' in result.report
 
 

@@ -23,8 +23,11 @@ export function beforeGoingLive(verdict: Verdict | null): readonly HTMLElement[]
   return [verdict.warning === null ? paragraph(verdict.summary) : paragraph(verdict.warning, "warning")];
 }
 
-/** Create a paragraph in which the parts between backticks are code. */
+/** Create a paragraph in which the parts between backticks are code. No line ends before a per cent sign. */
 function paragraph(sentence: string, look = ""): HTMLElement {
-  const parts = sentence.split("`").map((part, index) => (index % 2 === 1 ? code(part) : part));
+  const parts = sentence
+    .replaceAll(" %", "\u00a0%")
+    .split("`")
+    .map((part, index) => (index % 2 === 1 ? code(part) : part));
   return make("p", { className: look }, ...parts);
 }
