@@ -42,11 +42,12 @@ class LargePhotographDetection(Detection):
         schedule=Schedule(name="cosine", final=0.03, warm_up=6),
         clip_norm=50.0,
         mirror=True,
+        views=True,
         shared_moments=True,
     )
     run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=60, momentum=0.75)
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
-        epochs=100, examples_seen=12_000, batch_size=4, learning_rate=0.00025, patience=0, mirror=True
+        epochs=100, examples_seen=12_000, batch_size=4, learning_rate=0.00025, patience=0, mirror=True, views=True
     )
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
