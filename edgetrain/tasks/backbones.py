@@ -60,7 +60,7 @@ def mobilenet(side: int = 320, *, tuned: bool = False) -> "keras.Model":
     Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the pretrained detector
     `objects` (Apache-2.0); versions of a model that contains this network get its notice as their `LICENSE`.
 
-    With `tuned=True`, its last seven blocks learn. They need a learning rate of about 0.0002.
+    With `tuned=True` it has only the first two maps, and its seven blocks of stride 16 learn. They need a learning rate below 0.001.
 
     Raises:
         PackageMissing: the pretrained detector is not installed.

@@ -17,8 +17,8 @@ from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 
 #: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
 OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
-#: The last layer that stays frozen if the network is tuned. The later ones have most of the weights, and less than half of the work.
-LAST_FROZEN: Final = 35
+#: If the network is tuned, it ends with the layers of stride 16, and only these learn.
+TUNED: Final = range(21, 47)
 ACTIVATIONS: Final = {schema.ActivationFunctionType.NONE: None, schema.ActivationFunctionType.RELU6: "relu6"}
 NOTICE: Final = (
     "This model contains the first layers of another one, possibly trained further. The notice of that model:\n\n"
@@ -36,22 +36,22 @@ def network(side: int, *, tuned: bool = False) -> Any:
     files = objects.pretrained_files()
     picture = Input((side, side, 3))
     scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(picture)
-    maps = [
+    last = TUNED[-1] if tuned else max(OUTPUTS)
+    fine, middle, deeper, *coarse = (
         layers.Rescaling(1 / OUTPUTS[number], name=f"map{number}")(output)
-        for number, output in _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled)
+        for number, output in _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled, last)
         if number in OUTPUTS
-    ]
-    fine, middle, deeper, coarse = maps
-    model = Model(picture, [fine, layers.Concatenate(name="middle")([middle, deeper]), coarse], name="backbone")
+    )
+    model = Model(picture, [fine, layers.Concatenate(name="middle")([middle, deeper]), *coarse], name="backbone")
     model.trainable = tuned
-    for number in range(LAST_FROZEN + 1):
+    for number in range(TUNED[0]):
         model.get_layer(f"layer{number}").trainable = False
     model.licence = NOTICE.encode() + files[keys.LICENSE_FILE]
     return model
 
 
-def _outputs(file: Any, picture: Any) -> Iterator[tuple[int, Any]]:
-    """Build the file's layers up to the last of OUTPUTS, and yield the number and the output of each."""
+def _outputs(file: Any, picture: Any, last: int) -> Iterator[tuple[int, Any]]:
+    """Build the file's layers up to number `last`, and yield the number and the output of each."""
     (graph,) = file.subgraphs
     tensors, constants, number = {graph.inputs[0]: picture}, dict[int, Float32](), 0
     for operator in graph.operators:
@@ -70,7 +70,7 @@ def _outputs(file: Any, picture: Any) -> Iterator[tuple[int, Any]]:
             continue
         yield number, tensors[result]
         number += 1
-        if number > max(OUTPUTS):
+        if number > last:
             return
 
 

@@ -14,8 +14,10 @@ if TYPE_CHECKING:
     import keras
 
 SIDE: Final = 512
-#: A map's stride -> the channels of the head on it, and its residual convolutions.
-LEVELS: Final = {32: (128, 1), 16: (64, 2), 8: (32, 2)}
+#: A map's stride -> the channels of the head on it.
+WIDTHS: Final = {32: 96, 16: 64, 8: 32}
+#: Residual convolutions on each map.
+DEPTH: Final = 2
 #: The head's weights are stored this many times smaller than they act. Adam moves all weights alike, so with one learning rate the head
 #: learns this much faster than the pretrained layers, centrally and at every client.
 GAIN: Final = 8.0
@@ -38,7 +40,7 @@ class LargePhotographDetection(Detection):
         epochs=1,
         batch_size=4,
         optimizer="adam",
-        learning_rate=0.00025,
+        learning_rate=0.0004,
         schedule=Schedule(name="cosine", final=0.03, warm_up=6),
         clip_norm=50.0,
         mirror=True,
@@ -47,7 +49,7 @@ class LargePhotographDetection(Detection):
     )
     run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=60, momentum=0.75)
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
-        epochs=100, examples_seen=12_000, batch_size=4, learning_rate=0.00025, patience=0, mirror=True, views=True
+        epochs=100, examples_seen=13_000, batch_size=4, learning_rate=0.0004, patience=0, mirror=True, views=True
     )
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
@@ -57,24 +59,24 @@ class LargePhotographDetection(Detection):
     def _on_tuned_backbone(self) -> "keras.Model":
         from keras import Model, initializers, layers
 
-        def convolved(x: Any, filters: int, size: int, name: str, scale: float = 1.0) -> Any:
-            variance = (2 if size > 1 else 1) / GAIN**2
-            first = initializers.VarianceScaling(variance)
-            return layers.Rescaling(GAIN * scale)(
-                layers.Conv2D(filters, size, padding="same", kernel_initializer=first, name=name)(x)
-            )
+        def convolved(x: Any, filters: int, size: int, name: str, *, scale: float = 1.0, step: int = 1) -> Any:
+            first = initializers.VarianceScaling((2 if size > 1 else 1) / GAIN**2)
+            layer = layers.Conv2D(filters, size, strides=step, padding="same", kernel_initializer=first, name=name)
+            return layers.Rescaling(GAIN * scale)(layer(x))
+
+        def refined(x: Any, stride: int) -> Any:
+            x = layers.LeakyReLU(SLOPE)(x)
+            for number in range(1, DEPTH + 1):
+                added = convolved(x, WIDTHS[stride], 3, f"stride{stride}_{number}", scale=RESIDUAL_SCALE)
+                x = layers.LeakyReLU(SLOPE)(layers.Add()([x, added]))
+            return x
 
         picture = layers.Input(self.x.shape)
-        maps = backbones.mobilenet(self.x.shape[0], tuned=True)(picture)[::-1]
-        x: Any = None
-        for (stride, (width, depth)), features in zip(LEVELS.items(), maps, strict=True):
-            level = convolved(features, width, 1, f"stride{stride}")
-            if x is not None:
-                level = layers.Add()([level, layers.UpSampling2D()(convolved(x, width, 1, f"to_stride{stride}"))])
-            x = layers.LeakyReLU(SLOPE)(level)
-            for number in range(1, depth + 1):
-                added = convolved(x, width, 3, f"stride{stride}_{number}", RESIDUAL_SCALE)
-                x = layers.LeakyReLU(SLOPE)(layers.Add()([x, added]))
+        fine, middle = backbones.mobilenet(self.x.shape[0], tuned=True)(picture)
+        x = refined(convolved(middle, WIDTHS[32], 3, "stride32", step=2), 32)
+        for stride, features in ((16, middle), (8, fine)):
+            coarser = layers.UpSampling2D()(convolved(x, WIDTHS[stride], 1, f"to_stride{stride}"))
+            x = refined(layers.Add()([convolved(features, WIDTHS[stride], 1, f"stride{stride}"), coarser]), stride)
         first = [FIRST_LOGIT] * len(self.labels) + [*FIRST_BOX]
         answer = layers.Conv2D(
             len(self.labels) + BOX_NUMBERS,
