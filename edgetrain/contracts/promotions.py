@@ -2,7 +2,7 @@
 
 from pydantic import Field
 
-from edgetrain.contracts.base import Contract, Identifier, optional
+from edgetrain.contracts.base import Contract, Identifier
 
 
 class VersionPromotion(Contract):
@@ -15,4 +15,5 @@ class VersionPromotion(Contract):
     before: str | None
     config: str | None = None
     is_live: bool = False
-    warning: str | None = optional()
+    #: Set if the version is a poor detector. The state machine passes every field on, so none may be left out.
+    warning: str | None = None

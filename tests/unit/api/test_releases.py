@@ -88,6 +88,8 @@ def test_a_promotion_is_followed_to_its_end_and_a_failed_one_changes_nothing(con
     sagemaker = SageMaker()
     first = console.ask("POST", "/models/objects/promotions", {"version": 2}).json
     assert console.ask("GET", f"/models/objects/promotions/{first['id']}").json == first
+    given = console.executions.inputs[ARN + first["id"]]
+    assert given.keys() == VersionPromotion.model_fields.keys(), "the state machine reads every field"
     execute(console, sagemaker, first["id"])
     assert console.ask("GET", f"/models/objects/promotions/{first['id']}").json["status"] == "SUCCEEDED"
     assert console.ask("GET", f"/models/digits/promotions/{first['id']}").error == "promotion_not_found"
