@@ -34,7 +34,7 @@ def gathered(order: Array, x: Array, *others: Array) -> Any:
         return tf.cast(tf.gather(all_x, chosen), tf.float32), *(tf.gather(other, chosen) for other in all_others)
 
     batches = tf.data.Dataset.from_tensor_slices(order)
-    return batches.map(batch_of, num_parallel_calls=tf.data.AUTOTUNE, deterministic=True).prefetch(2)
+    return _untuned(batches.map(batch_of).prefetch(2))
 
 
 @contextmanager
@@ -57,7 +57,14 @@ def computed(count: int, batch_of: Callable[[int], tuple[Array, ...]]) -> Iterat
             x, *others = (tf.ensure_shape(part, shape) for part, (_, shape) in zip(parts, formats, strict=True))
             return tf.cast(x, tf.float32), *others
 
-        yield tf.data.Dataset.range(count).map(tensors_of)
+        yield _untuned(tf.data.Dataset.range(count).map(tensors_of))
+
+
+def _untuned(batches: Any) -> Any:
+    """Switch off the thread that tunes a pipeline: the end of an epoch would wait for it, up to a minute."""
+    options = tf.data.Options()
+    options.autotune.enabled = False
+    return batches.with_options(options)
 
 
 def with_views(pictures: Array, objects: Array, seed: int) -> tuple[Array, Array]:
