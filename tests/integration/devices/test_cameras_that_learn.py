@@ -116,6 +116,9 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_picture_and_no_box(
             assert round_.examples + round_.reported.examples == len(own), "a picture is for training or for the test"
         assert done.model.metrics["ap50"] == done.rounds[-1].metrics["ap50"] > case.aim
         assert done.model.metrics["ap"] > 0
+        quality = done.model.verdict.quality
+        assert (quality.tested_by, quality.unmeasured) == ("devices", "remote")
+        assert (quality.test.pictures, quality.test.right > 0) == (done.rounds[-1].reported.examples, True)
         subprocess.run([*EDGETRAIN, "verify", run.run_id, "--data-dir", cloud.data_dir], check=True)
 
         operator.models.rollout(case.task, done.model.version)
