@@ -21,36 +21,34 @@ OBJECT_LOGIT: Final = -3.0
 
 @dataclass(frozen=True)
 class Observed:
-    """The lowest, the highest and the mean value of each channel of a tensor, in each picture: [pictures, channels]."""
+    """The range that a tensor's levels have to cover, and the mean of each of its channels."""
 
-    low: Array
-    high: Array
-    mean: Array
+    low: float
+    high: float
+    means: Array
 
 
 def observe(network: Network, pictures: Iterable[Array]) -> dict[int, Observed]:
-    """Return the values of all computed tensors of a rewritten network.
+    """Return what all computed tensors of a rewritten network hold. Ranges include the extremes: in a detector, those are the objects.
 
     Raises:
-        ModelDiverged: one is not finite.
+        ModelDiverged: an output is not finite.
     """
-    rows: dict[int, list[tuple[Array, Array, Array]]] = {}
+    seen: dict[int, list[tuple[float, float, Array]]] = {}
     logits, boxes = network.outputs
     for tensors in _computed(network, pictures):
         best = tensors[logits].max(axis=-1)
         tensors[boxes] = tensors[boxes][best >= min(OBJECT_LOGIT, best.max())]
         for number, values in tensors.items():
             cells = values.reshape(-1, values.shape[-1])
-            rows.setdefault(number, []).append((cells.min(axis=0), cells.max(axis=0), cells.mean(axis=0)))
-    return {number: Observed(*map(np.stack, zip(*own, strict=True))) for number, own in rows.items()}
-
-
-def ranges_of(network: Network, observed: dict[int, Observed]) -> dict[int, tuple[float, float]]:
-    """Return the range of each computed tensor."""
-    ranges = {number: (float(one.low.min()), float(one.high.max())) for number, one in observed.items()}
-    logits = network.outputs[0]
-    ranges[logits] = LEAST_LOGIT, ranges[logits][1] + HEADROOM
-    return ranges
+            means = np.full(len(cells), 1 / len(cells), np.float32) @ cells  # much faster than `mean` along an axis
+            seen.setdefault(number, []).append((float(cells.min()), float(cells.max()), means))
+    observed = {}
+    for number, own in seen.items():
+        lows, highs, each = zip(*own, strict=True)
+        low, high = (LEAST_LOGIT, max(highs) + HEADROOM) if number == logits else (min(lows), max(highs))
+        observed[number] = Observed(low, high, np.mean(each, axis=0))
+    return observed
 
 
 def _computed(network: Network, pictures: Iterable[Array]) -> Iterator[dict[int, Array]]:

@@ -13,7 +13,7 @@ from ai_edge_litert import schema_py_generated as schema
 from edgetrain.detection.centres import BOXES, LOGITS
 from edgetrain.errors import UsageError
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS
-from edgetrain.tasks.int8.calibration import Observed, observe, ranges_of
+from edgetrain.tasks.int8.calibration import Observed, observe
 from edgetrain.tasks.int8.network import Network, Step, read_network
 from edgetrain.tasks.int8.rewriting import channel_axis, is_convolution, rewrite, weights_of
 from edgetrain.tasks.model_writer import Array, ModelWriter, Operator, Tensor, channel_scales
@@ -119,7 +119,7 @@ class _Int8Writer(ModelWriter):
 
     def __init__(self, network: Network, observed: dict[int, Observed]) -> None:
         super().__init__("input", network.shapes[network.input], "int8", VERSIONS)
-        self._network, self._observed, self._ranges = network, observed, ranges_of(network, observed)
+        self._network, self._observed = network, observed
         self._levels: dict[Tensor, Levels] = {}
         self._written = {network.input: self._with_levels(self.input, PIXELS)}
 
@@ -147,14 +147,14 @@ class _Int8Writer(ModelWriter):
         readers = self._network.readers(number)
         if len(readers) == 1 and readers[0].code == Operator.CONCATENATION:
             number = readers[0].output
-        return Levels.between(*self._ranges[number])
+        return Levels.between(self._observed[number].low, self._observed[number].high)
 
     def _with_weights(self, step: Step) -> list[Tensor]:
         """Return the inputs of a convolution. Its bias makes up for the mean error of the rounded kernel."""
         x, axis, (kernel, bias) = self._written[step.inputs[0]], channel_axis(step), weights_of(self._network, step)
         step_of_x, scales = self._levels[x].scale, channel_scales(kernel, axis)
         scales = np.maximum(scales, np.abs(bias).reshape(scales.shape) / (LARGEST_BIAS * step_of_x))
-        error, mean = np.rint(kernel / scales) * scales - kernel, self._observed[step.inputs[0]].mean.mean(axis=0)
+        error, mean = np.rint(kernel / scales) * scales - kernel, self._observed[step.inputs[0]].means
         error = error.sum(axis=(1, 2))
         shift = error[0] * mean.repeat(len(bias) // len(mean)) if axis else error @ np.resize(mean, error.shape[1])
         steps = scales.ravel() * np.float32(step_of_x)

@@ -41,15 +41,15 @@ def weights_of(network: Network, step: Step) -> tuple[Array, Array]:
     return kernel, bias[0] if bias else np.zeros(kernel.shape[channel_axis(step)], np.float32)
 
 
-def set_weights(network: Network, step: Step, kernel: Array, bias: Array) -> None:
+def _set_weights(network: Network, step: Step, kernel: Array, bias: Array) -> None:
     """Give a convolution new constants: the converter shares equal ones between steps."""
     step.inputs = [step.inputs[0], *(network.constant(values.astype(np.float32)) for values in (kernel, bias))]
 
 
-def scale_channels(network: Network, step: Step, factors: Array) -> None:
+def _scale_channels(network: Network, step: Step, factors: Array) -> None:
     """Multiply each output channel of a convolution, before its activation."""
     kernel, bias = weights_of(network, step)
-    set_weights(
+    _set_weights(
         network, step, kernel * (factors if channel_axis(step) else factors[:, None, None, None]), bias * factors
     )
 
@@ -83,9 +83,9 @@ def _fold_into_convolution(network: Network, step: Step) -> None:
     kernel, bias = weights_of(network, before)
     each = np.broadcast_to(values.ravel(), bias.shape)
     if step.code == Operator.MUL:
-        scale_channels(network, before, each)
+        _scale_channels(network, before, each)
     else:
-        set_weights(network, before, kernel, bias + each)
+        _set_weights(network, before, kernel, bias + each)
     before.output, before.options.fusedActivationFunction = step.output, step.activation
     network.steps.remove(step)
 
@@ -122,6 +122,6 @@ def _split_map(network: Network) -> None:
     (kernel, bias), network.outputs = weights_of(network, last), []
     for part in (slice(-BOX_NUMBERS), slice(-BOX_NUMBERS, None)):
         step = Step(Operator.CONV_2D, last.inputs, network.tensor((*cells, len(bias[part]))), copy(last.options))
-        set_weights(network, step, kernel[part], bias[part])
+        _set_weights(network, step, kernel[part], bias[part])
         network.steps.append(step)
         network.outputs.append(step.output)

@@ -135,6 +135,16 @@ def test_a_detector_finds_each_object_once_although_neighbours_are_equal(tmp_pat
     assert scales[BOXES] < 0.001 < scales[LOGITS] < 0.06, "each has its own range, and that of the logits is clipped"
 
 
+def test_the_bias_makes_up_for_a_rounded_kernel():
+    model = model_of(lambda x: layers.Conv2D(6, 8, strides=4)(layers.Rescaling(1 / 255)(x)))
+    kernel = np.full((8, 8, 3, 6), 0.003, np.float32)
+    kernel[0, 0, 0] = 1  # the other weights are less than half a step
+    model.set_weights([kernel, np.zeros(6)])
+    white = np.full((64, 64, 3), 255, np.uint8)
+    boxes = FrozenModel(to_int8(convertible(central(model)), [white])).run(white, BOXES)
+    np.testing.assert_allclose(boxes, kernel[..., 0].sum(), atol=0.02)
+
+
 def test_an_operator_that_cannot_be_written_is_named():
     model = model_of(lambda x: conv(6, 1)(conv(4, strides=4, activation="elu")(x)))
     with pytest.raises(UsageError, match="because of its operators ELU: expected convolutions"):
