@@ -67,7 +67,7 @@ def fit(
     corrected: Sequence[int] = (),
     began: float | None = None,
 ) -> Fitted:
-    """Train with Adam until the validation loss has not improved for `patience` epochs, or the time is up; keep the best epoch's weights.
+    """Train until the validation loss has not improved for `patience` epochs, or the time is up; keep the best epoch's weights.
 
     The same examples and hyperparameters give the same model on one type of machine, however often the job was interrupted. With several
     GPUs each processes one batch, and the learning rate is multiplied by their number (Goyal et al., "Accurate, Large Minibatch SGD", 2017,
@@ -111,7 +111,9 @@ def fit(
     job.begin_with(base)
     validation_weights = job.weights_of(validation[1], held_out_weight)
     if job.task.origins.get("optimizer") == COMPILE:
-        say("the model's compiled optimizer is for federated runs: this training uses Adam with its own settings")
+        say(
+            f"the model's compiled optimizer is for federated runs: this training uses {wanted.optimizer.title()} with its own settings"
+        )
     settings = {**wanted.model_dump(exclude={"max_seconds"}), "model": name}
     identity = job_of(
         settings,

@@ -7,6 +7,7 @@ from typing import Annotated, Any
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
+from edgetrain.contracts.tasks import CentralOptimizer
 from edgetrain.errors import TrainingJobInvalid
 from edgetrain.keys import ID_PATTERN
 
@@ -29,13 +30,16 @@ class Hyperparameters(BaseModel):
     model: Annotated[str | None, BeforeValidator(_unquoted)] = None
     epochs: int = Field(default=40, ge=1, le=10_000)
     batch_size: int = Field(default=32, ge=1, le=65_536)
-    #: Adam's maximum learning rate: it is reached within the first steps, then falls to zero along a half cosine over all epochs.
+    optimizer: Annotated[CentralOptimizer, BeforeValidator(_unquoted)] = Field(
+        default="adam", exclude_if=lambda name: name == "adam"
+    )
+    #: The maximum learning rate: it is reached within the first steps, then falls to zero along a half cosine over all epochs.
     learning_rate: float = Field(default=0.002, gt=0, le=10)
     #: Whether to train on horizontally flipped pictures too. Not suitable for text and digits.
     mirror: bool = False
     #: Whether a detector gets a new, strongly changed view of each picture in each epoch (`edgetrain.detection.views`).
     views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
-    #: Whether the model's frozen layers learn too, at a lower rate (`edgetrain.tasks.tuning`).
+    #: Whether the model's frozen layers learn too, at a lower rate (`training_jobs.optimizer`).
     tune_backbone: bool = False
     #: Fraction of the training examples that is used for validation, unless there is a channel `validation`.
     validation_share: float = Field(default=0.1, gt=0, lt=1)

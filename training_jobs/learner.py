@@ -55,7 +55,8 @@ class Learner:
 
         from edgetrain.tasks.compiler.exporting import seeded
         from edgetrain.tasks.compiler.preparing import program_spec
-        from edgetrain.tasks.tuning import TuningAdam, unfreeze
+        from edgetrain.tasks.tuning import unfreeze
+        from training_jobs.optimizer import Optimizer
 
         tf.config.experimental.enable_op_determinism()
         devices = gpus()
@@ -90,7 +91,8 @@ class Learner:
         with strategy.scope():
             self.spec, halves = program_spec(task, name, self.model)
             self._head = self.model if halves is None else halves.head
-            self._head.compile(TuningAdam(rate, self.tuned, global_clipnorm=task.client.clip_norm), loss)
+            muon = wanted.optimizer == "muon"
+            self._head.compile(Optimizer(rate, self.tuned, muon=muon, global_clipnorm=task.client.clip_norm), loss)
             self._head.optimizer.build(self._head.trainable_variables)
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()

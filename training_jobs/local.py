@@ -48,6 +48,7 @@ def train_locally(
     model: str | None = None,
     epochs: int | None = None,
     learning_rate: float | None = None,
+    optimizer: str | None = None,
     mirror: bool | None = None,
     views: bool | None = None,
     tune_backbone: bool | None = None,
@@ -76,6 +77,7 @@ def train_locally(
     settings = {
         "epochs": epochs,
         "learning_rate": learning_rate,
+        "optimizer": optimizer,
         "mirror": mirror,
         "views": views,
         "tune_backbone": tune_backbone,

@@ -146,6 +146,7 @@ def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) ->
     settings |= {"learning_rate": run_input.learning_rate, "patience": run_input.patience, "mirror": run_input.mirror}
     settings |= {"seed": run_input.seed, "max_seconds": run_input.max_seconds}
     optional = {"model": run_input.model or record.model, "tune_backbone": run_input.tune_backbone}
+    optional |= {"optimizer": run_input.optimizer}
     settings |= {name: value for name, value in optional.items() if value}
     settings |= {} if run_input.views is None else {"views": run_input.views}
     output = {"S3OutputPath": f"s3://{buckets['models']}/{keys.job_output(record.training_id)}"}

@@ -297,7 +297,7 @@ class RunOptions(OtherRunOptions, total=False):
         str | Path | Mapping[str, Any] | None,
         Option(
             RUN,
-            "Aggregation strategy: fedavg, fedprox, fedavgm, fedadagrad, fedadam, fedyogi, scaffold, fednova, ditto; median, "
+            "Aggregation strategy: fedavg, fedprox, fedavgm, fedadagrad, fedadam, fedyogi, fedmuon, scaffold, fednova, ditto; median, "
             "trimmed_mean, krum, multi_krum, bulyan, geometric_median, which are robust against malicious clients; or a Python file with "
             "your own.",
             "fedavg",

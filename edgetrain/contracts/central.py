@@ -8,7 +8,7 @@ from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
 from edgetrain.contracts.quality import Quality, SeenPicture, ShownPart
 from edgetrain.contracts.records import GoldenTest
-from edgetrain.contracts.tasks import TrainingDefaults
+from edgetrain.contracts.tasks import CentralOptimizer, TrainingDefaults
 
 #: Metrics that a training job prints -> the pattern by which SageMaker finds them (`MetricDefinitions` of CreateTrainingJob).
 JOB_METRICS: Final = {
@@ -75,6 +75,9 @@ class TrainingInput(Contract):
         default=32, ge=1, le=65_536, description="Examples per training step, for each GPU or for all processors."
     )
     learning_rate: float = Field(default=0.002, gt=0, le=10)
+    optimizer: CentralOptimizer | None = optional(
+        "`adam`, or `muon`, which needs fewer steps (default: `adam`, or as the model says)."
+    )
     patience: int = Field(
         default=8,
         ge=0,

@@ -33,6 +33,8 @@ def _known(metric: str) -> str:
 #: Metrics of a model in addition to its loss (`edgetrain.contracts.metrics`).
 MetricName = Annotated[str, AfterValidator(_known)]
 
+#: The optimiser of a central training (`training_jobs.optimizer`).
+CentralOptimizer = Literal["adam", "muon"]
 #: The optimiser of a client. It starts anew in each round, except for `shared_moments`.
 OptimizerName = Literal["sgd", "adam", "adamw", "rmsprop"]
 #: Optimiser -> its settings with their defaults. They are Keras's, except for the epsilon of `adam`, which is the paper's.
@@ -248,6 +250,7 @@ class TrainingDefaults(Contract):
     patience: int = Field(ge=0, le=10_000)
     mirror: bool = False
     views: bool = Field(default=False, exclude_if=lambda wanted: not wanted)
+    optimizer: CentralOptimizer | None = Field(default=None, exclude_if=lambda name: name is None)
     examples_seen: int | None = Field(default=None, ge=1, exclude_if=lambda count: count is None)
 
     def for_examples(self, count: int) -> Self:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache
+from itertools import accumulate, pairwise
 from typing import Any, Final
 
 import numpy as np
@@ -11,7 +12,7 @@ from edgetrain.contracts import AUXILIARY, ONLY, NumberFormat, TensorSpec
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource, check_tensors, read_header
 from edgetrain.federated.strategies import FedAvg, State, Strategy, Sums, state_names
-from edgetrain.federated.strategies.base import WithAuxiliary
+from edgetrain.federated.strategies.base import WithAuxiliary, takes_whole_tensors
 from edgetrain.federated.sums.combining import Ranges
 from edgetrain.federated.sums.large_numbers import count_of, joined, places, spans, steps_of_unit
 from edgetrain.federated.weights import CHUNK, ParameterReader, chunks, header_bytes
@@ -52,7 +53,9 @@ def make_next_model(
     parameters = sum(spec.size for spec in specs)
     partials, kind = ([Ranges(partials)], "<f8") if ranges else (partials, "<i8")
     divisor, fraction_bits = (1, 0) if ranges else (weight, number_format.fraction_bits)
-    memory = StateArrays(strategy, parameters, min(CHUNK, parameters), state, write_state or {})
+    parts, block_size = _parts(specs, strategy)
+    longest = max((stop - start for start, stop in parts), default=0)
+    memory = StateArrays(strategy, parameters, longest, state, write_state or {})
     wholes = np.zeros(count_of(specs, statistics), np.int64)
     sizes = {8 * parameters, 8 * (parameters + len(wholes))}  # partial sums of earlier versions have no wholes
     if weight <= 0 or not partials or any(partial.size not in sizes for partial in partials):
@@ -66,7 +69,7 @@ def make_next_model(
     check_tensors(header, specs)
     reader = ParameterReader(base, header, specs)
     write(header_bytes(specs))
-    params = np.empty(min(CHUNK, parameters), np.float32)
+    params = np.empty(longest, np.float32)
     total, addend = (np.empty(len(params), kind) for _ in range(2))
     # The position of each statistic's first number among the wholes, less that among all parameters.
     shifts = {
@@ -77,6 +80,8 @@ def make_next_model(
             strict=True,
         )
     }
+
+    shapes = {spec.name: spec.shape for spec in specs if takes_whole_tensors(strategy)}
 
     def wholes_of(name: str, first: int, count: int) -> Int64:
         return wholes[first + shifts[name] : first + shifts[name] + count]
@@ -91,16 +96,16 @@ def make_next_model(
         return Sums(exact, divisor, fraction_bits).mean().reshape(shape)
 
     def sums_of(name: str, values: npt.NDArray[Any]) -> Sums:
-        return Sums(values, divisor, fraction_bits, name, round_number, share, mean_of)
+        return Sums(values, divisor, fraction_bits, name, round_number, share, mean_of, shapes.get(name, ()))
 
-    for start, stop in chunks(parameters, CHUNK):
+    for start, stop in parts:
         count = stop - start
         reader.read(start, params[:count])
         _add(partials, start, total[:count], addend[:count])
         memory.read(start, params[:count])
         for name, span in spans(specs, start, stop):
-            for low in range(span.start, span.stop, BLOCK):
-                block, averaged = slice(low, min(low + BLOCK, span.stop)), None
+            for low in range(span.start, span.stop, block_size):
+                block, averaged = slice(low, min(low + block_size, span.stop)), None
                 if name in shifts:
                     large = wholes_of(name, start + low, block.stop - low)
                     averaged = _averaged(
@@ -112,6 +117,14 @@ def make_next_model(
                 params[block] = following if averaged is None else averaged
         write(params[:count].astype("<f4", copy=False).data.cast("B"))
         memory.write(count)
+
+
+def _parts(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[int, int]], int]:
+    """Return the ranges of the parameters that are in memory together, and the most that the strategy gets in one call."""
+    sizes = [spec.size for spec in specs if spec.size]
+    if takes_whole_tensors(strategy):
+        return list(pairwise(accumulate(sizes, initial=0))), max(sizes, default=1)
+    return list(chunks(sum(sizes), CHUNK)), BLOCK
 
 
 def _add(partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], addend: npt.NDArray[Any]) -> None:

@@ -12,6 +12,7 @@ from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.numbers import share
 from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import TaskOption
+from edgetrain.contracts.tasks import CentralOptimizer
 from edgetrain.deployment.places import make_importable, project_dir
 from edgetrain.errors import Interrupted, UsageError
 from edgetrain.sdk.data.options import DataOptions
@@ -48,7 +49,15 @@ def train(
         typer.Option(min=1, help="Passes over the data.", show_default=TRAINERS_OWN, rich_help_panel=HOW),
     ] = None,
     learning_rate: Annotated[
-        float | None, typer.Option(help="Peak learning rate of Adam.", show_default=TRAINERS_OWN, rich_help_panel=HOW)
+        float | None, typer.Option(help="Peak learning rate.", show_default=TRAINERS_OWN, rich_help_panel=HOW)
+    ] = None,
+    optimizer: Annotated[
+        CentralOptimizer | None,
+        typer.Option(
+            help="Muon needs fewer steps than Adam for most networks with convolutions.",
+            show_default="adam; muon for the model mobilenet-large",
+            rich_help_panel=HOW,
+        ),
     ] = None,
     mirror: Annotated[
         bool | None,
@@ -134,6 +143,7 @@ def train(
         "model": model,
         "epochs": epochs,
         "learning_rate": learning_rate,
+        "optimizer": optimizer,
         "mirror": mirror,
         "views": views,
         "tune_backbone": tune_backbone or None,

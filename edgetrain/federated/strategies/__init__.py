@@ -12,6 +12,7 @@ from edgetrain.federated.strategies.fedadagrad import FedAdagrad
 from edgetrain.federated.strategies.fedadam import FedAdam
 from edgetrain.federated.strategies.fedavg import FedAvg
 from edgetrain.federated.strategies.fedavgm import FedAvgM
+from edgetrain.federated.strategies.fedmuon import FedMuon
 from edgetrain.federated.strategies.fedprox import FedProx
 from edgetrain.federated.strategies.fedyogi import FedYogi
 from edgetrain.federated.strategies.geometric_median import GeometricMedian
@@ -44,6 +45,7 @@ STRATEGIES: Final[dict[str, type[Any]]] = {
     "fedadagrad": FedAdagrad,
     "fedadam": FedAdam,
     "fedyogi": FedYogi,
+    "fedmuon": FedMuon,
 }
 #: Rules that replace the mean. FedAvg applies their result.
 RULES: Final[dict[str, type[Any]]] = {

@@ -1,4 +1,4 @@
-"""The server side of strategies: pure functions that work element by element, so that they can process a model in chunks."""
+"""The server side of strategies: pure functions of a part of a tensor, so that they can process a model in chunks."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ class Sums:
 
     S is float64 if it exceeds the range of int64 (`edgetrain.federated.sums.large_numbers`). The numbers are a part of one `tensor`.
     `share` is the weight of the round's clients among all clients, if that is known. `mean_of(group)` returns the mean of what the
-    clients have sent in a group of auxiliary tensors that has a shape.
+    clients have sent in a group of auxiliary tensors that has a shape. `shape` is the tensor's, for a strategy that takes whole tensors.
     """
 
     total: npt.NDArray[np.int64] | npt.NDArray[np.float64]
@@ -33,6 +33,7 @@ class Sums:
     round: int = 1
     share: float | None = None
     mean_of: Callable[[str], npt.NDArray[np.float64]] = _no_auxiliary
+    shape: tuple[int, ...] = ()
 
     def mean(self) -> npt.NDArray[np.float64]:
         """Return the average delta, S / (M 2^f)."""
@@ -60,6 +61,11 @@ class WithAuxiliary(Protocol):
     def apply_further(self, values: npt.NDArray[np.float32], sums: Sums) -> npt.NDArray[np.float32]:
         """Return the next values."""
         ...
+
+
+def takes_whole_tensors(strategy: Strategy) -> bool:
+    """Return whether the strategy must get each tensor in one piece. Others work element by element."""
+    return bool(getattr(strategy, "takes_whole_tensors", False))
 
 
 def state_names(strategy: Strategy) -> tuple[str, ...]:

@@ -13,7 +13,7 @@ OWN: Final = {"training_id", "min_feedback"}
 OPTIONS: Final = frozenset(
     {
         *("task", "model", "epochs", "learning_rate", "seed", "mirror", "views", "tune_backbone", "base_version"),
-        *("margin", "instance_type", "spot", "max_seconds"),
+        *("optimizer", "margin", "instance_type", "spot", "max_seconds"),
     }
 )
 #: Included even if they equal the defaults, which may change.

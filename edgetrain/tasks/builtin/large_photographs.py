@@ -49,7 +49,14 @@ class LargePhotographDetection(Detection):
     )
     run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=60, momentum=0.75)
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
-        epochs=100, examples_seen=13_000, batch_size=4, learning_rate=0.0004, patience=0, mirror=True, views=True
+        epochs=100,
+        examples_seen=13_000,
+        batch_size=4,
+        learning_rate=0.0004,
+        patience=0,
+        mirror=True,
+        views=True,
+        optimizer="muon",
     )
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:

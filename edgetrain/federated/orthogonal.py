@@ -1,0 +1,59 @@
+"""The direction of a step of Muon: a weight matrix's momentum, with all its singular values brought near to one.
+
+K. Jordan et al.: "Muon: An optimizer for hidden layers in neural networks" (2024), with the scale of J. Liu et al.: "Muon is Scalable for
+LLM Training" (2025), so that it shares Adam's learning rate. A kernel is a matrix with one column for each output channel. From X, divided
+by its Frobenius norm, each iteration computes
+
+    A = X X^T,   X <- a X + (b A + c A A) X
+
+A few directions make up most of a gradient. The result has the others with equal strength, so a network needs fewer steps.
+"""
+
+from collections.abc import Sequence
+from math import prod, sqrt
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+Float64 = npt.NDArray[np.float64]
+
+#: a, b and c, and the number of iterations.
+COEFFICIENTS: Final = (3.4445, -4.775, 2.0315)
+ITERATIONS: Final = 4
+#: The root mean square of a step with exactly equal singular values, relative to the learning rate: about that of Adam's steps.
+STEP_SIZE: Final = 0.3
+#: A matrix with fewer rows or columns is left to Adam, like biases and depthwise kernels.
+LEAST_SIDE: Final = 16
+#: The factors of a product are multiples of 1 / GRID, and their rows have norms below 4. So float64 has every partial sum exactly, in
+#: whichever order a library adds.
+GRID: Final = 2.0**24
+#: The grid for the norm, whose squares are added as integers.
+NORM_GRID: Final = 2.0**16
+
+
+def matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
+    """Return the rows and columns of a weight that Muon trains, or None for one that Adam trains."""
+    sides = (prod(shape[:-1]), shape[-1]) if shape else (1, 1)
+    return sides if min(sides) >= LEAST_SIDE else None
+
+
+def direction(momentum: Float64) -> Float64:
+    """Return the step for a matrix at the learning rate 1. It has the same bits on every machine."""
+    if len(momentum) > momentum.shape[1]:
+        return direction(momentum.T).T
+    highest = float(np.abs(momentum).max())
+    if not highest:
+        return np.zeros(momentum.shape)
+    x = momentum / highest
+    whole = np.ceil(np.abs(x) * NORM_GRID).astype(np.int64)
+    x = _on_grid(x * (NORM_GRID / sqrt(int((whole * whole).sum()))))
+    a, b, c = COEFFICIENTS
+    for _ in range(ITERATIONS):
+        square = _on_grid(x @ x.T)
+        x = _on_grid(a * x + _on_grid(b * square + c * (square @ square)) @ x)
+    return x * (STEP_SIZE * sqrt(x.shape[1]))
+
+
+def _on_grid(values: Float64) -> Float64:
+    return np.rint(values * GRID) / GRID + 0.0  # without negative zeros

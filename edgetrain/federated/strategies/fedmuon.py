@@ -1,0 +1,34 @@
+"""FedMuon: the optimiser Muon on the server, in the scheme of Reddi et al.: "Adaptive Federated Optimization" (ICLR 2021), algorithm 1.
+
+With m_t as in FedAdam, and O from `edgetrain.federated.orthogonal`, a weight matrix or kernel becomes
+
+    g_(t+1) = g_t + eta O(beta_1 m_t + (1 - beta_1) D_t)
+
+All other weights follow FedAdam. The size of a step does not depend on that of the clients' updates, so eta needs a schedule.
+"""
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.federated.orthogonal import direction, matrix_shape
+from edgetrain.federated.strategies.base import State, Sums
+from edgetrain.federated.strategies.fedadam import FedAdam
+
+
+@dataclass(frozen=True)
+class FedMuon(FedAdam):
+    """Steps that move a matrix equally far in all directions of its momentum."""
+
+    takes_whole_tensors: ClassVar[bool] = True
+
+    def apply(self, params: npt.NDArray[np.float32], state: State, sums: Sums) -> tuple[npt.NDArray[np.float32], State]:
+        """Return the next values of one tensor, computed in float64 and rounded once."""
+        by_adam, following = super().apply(params, state, sums)
+        if (sides := matrix_shape(sums.shape)) is None:
+            return by_adam, following
+        ahead = (1 - self.beta_1) * sums.mean() + self.beta_1 * following.get("m", 0.0)
+        step = self.server_learning_rate * direction(ahead.reshape(sides)).ravel()
+        return (step + params).astype(np.float32), following
