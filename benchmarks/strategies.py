@@ -24,7 +24,7 @@ import numpy.typing as npt
 from benchmarks.peers import PEERS, ROOT, python_of
 from benchmarks.tables import Table, add_write_option
 from edgetrain import limits
-from edgetrain.contracts import STRATEGY_DEFAULTS, StrategySettings, TensorSpec
+from edgetrain.contracts import StrategySettings, TensorSpec
 from edgetrain.federated import weights
 from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.strategies import get_strategy, state_names
@@ -109,7 +109,13 @@ def flowers_rate(settings: StrategySettings, number: int) -> float:
 def compare(rounds: int, clients: int, parameters: int, seed: int) -> list[dict[str, Any]]:
     """Return a row for each strategy."""
     work = make_work(rounds, clients, parameters, seed)
-    names = [name for name in STRATEGY_DEFAULTS if name != "fedprox"]  # its server is FedAvg's
+    names = (
+        "fedavg",
+        "fedavgm",
+        "fedadagrad",
+        "fedadam",
+        "fedyogi",
+    )  # those with a server optimiser that Flower has, too
     settings = {name: StrategySettings.model_validate({"name": name}) for name in names}
     with tempfile.TemporaryDirectory(prefix="edgetrain-strategies-") as folder:
         work_file, out = Path(folder, "work.npz"), Path(folder, "flower.npz")

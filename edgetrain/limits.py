@@ -212,6 +212,7 @@ MAX_DIMENSIONS: Final = 32
 
 # A run (edgetrain.contracts.RunInput).
 MAX_ROUNDS: Final = 10_000
+MUON_TENSOR: Final = 2**22  # numbers of one weight with `fedmuon`, which holds about 15 copies of it in float64
 MAX_CLIENT_STEPS: Final = 1_000_000  # of a client in a round
 MAX_COHORT: Final = 10_000
 MOST_COMBINED: Final = 1_000  # clients of a round whose updates a robust rule combines

@@ -6,7 +6,7 @@
 Needs boto3, NumPy and safetensors. An update d of a client with n examples becomes the integers rint(n d 2^f), which are added. From
 their mean, the run's strategy computes a step in float64 (docs/reference/run-input.md has the equations). The next model is the previous
 one plus that step, rounded once to float32. The program prints a line for each round, and exits with 1 if a published model differs.
-Robust rules compute no mean: use `edgetrain verify` for them.
+For robust rules and fedmuon, use `edgetrain verify`.
 """
 
 import hashlib

@@ -26,6 +26,7 @@ def check_memory(memory: FunctionMemory, run_input: RunInput, spec: TaskSpec, cl
     Raises:
         InvalidRunInput: they cannot; the message names the settings that change this.
     """
+    _check_tensors(run_input, spec)
     needs = [("server_memory_size", memory.server_mb, server_mb(spec, client), "publishing it")]
     if run_input.functions:
         causes = ", ".join(cause for cause, _ in _auxiliary_copies(run_input, spec, client))
@@ -43,6 +44,15 @@ def check_memory(memory: FunctionMemory, run_input: RunInput, spec: TaskSpec, cl
         larger = " ".join(f"-c {setting}={_with_room(needed)}" for setting, _, needed, _ in lacking)
         remedy = f"use a smaller model, or deploy with {larger} (docs/runs.md#large-models)"
     raise InvalidRunInput(f"the model of task {spec.task!r} has {spec.parameters:,} parameters: {reasons}: {remedy}")
+
+
+def _check_tensors(run_input: RunInput, spec: TaskSpec) -> None:
+    largest = max(spec.weights, key=lambda tensor: tensor.size, default=None)
+    if run_input.strategy.name == "fedmuon" and largest is not None and largest.size > limits.MUON_TENSOR:
+        raise InvalidRunInput(
+            f"weight {largest.name} has {largest.size:,} numbers: expected at most {limits.MUON_TENSOR:,} with fedmuon, which holds "
+            "whole tensors in memory; use fedadam"
+        )
 
 
 def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> int:

@@ -55,6 +55,8 @@ STRATEGY_DEFAULTS: Final[dict[str, dict[str, float]]] = {
     "bulyan": {"server_learning_rate": 1.0, "liars": 0.15},
     "geometric_median": {"server_learning_rate": 1.0},
 }
+#: The default schedule of `fedmuon`, whose steps do not become smaller by themselves.
+MUON_SCHEDULE: Final = Schedule(name="cosine", final=0.02, warm_up=8)
 #: Strategies with a rule that replaces the mean, so that a few false updates cannot move the result far.
 ROBUST_RULES: Final = frozenset({"median", "trimmed_mean", "krum", "multi_krum", "bulyan", "geometric_median"})
 #: Built-in strategies that add to the work of clients.
@@ -120,8 +122,11 @@ class StrategySettings(Contract):
     def _with_defaults(cls, given: Any) -> Any:
         if not isinstance(given, dict):
             return given
-        name = given.get("name", "fedavg")
-        defaults = STRATEGY_DEFAULTS.get(name, {}) if isinstance(name, str) else {}
+        name = given.get(
+            "name"
+        )  # without one, the fields' own defaults are FedAvg's, and a task's defaults may replace them
+        defaults: dict[str, Any] = STRATEGY_DEFAULTS.get(name, {}) if isinstance(name, str) else {}
+        defaults = defaults | ({"schedule": MUON_SCHEDULE} if name == "fedmuon" else {})
         own = {field for settings in STRATEGY_DEFAULTS.values() for field in settings} - {"server_learning_rate"}
         weighting = (
             {"weighting": "uniform"} if (isinstance(name, str) and name in ROBUST_RULES) or given.get("rule") else {}
@@ -372,6 +377,9 @@ class RunInput(Contract):
             fitted["rounds"] = defaults.rounds
         if defaults is not None and defaults.momentum is not None and "name" not in self.strategy.model_fields_set:
             fitted["strategy"] = self.strategy.model_copy(update={"name": "fedavgm", "momentum": defaults.momentum})
+        if defaults is not None and defaults.strategy is not None and "name" not in self.strategy.model_fields_set:
+            own = self.strategy.model_dump(exclude_unset=True) | {"weighting": self.strategy.weighting}
+            fitted["strategy"] = StrategySettings.model_validate({**own, "name": defaults.strategy})
         return self.model_copy(update=fitted)
 
     def defaults_for(self, spec: TaskSpec, index: DataIndex) -> RunDefaults | None:

@@ -221,10 +221,17 @@ class ClientSettings(OptimizerSettings):
 
 
 class RunDefaults(Contract):
-    """A task's own defaults for a run: the number of rounds, and FedAvgM with at most this `momentum` instead of FedAvg."""
+    """A task's own defaults for a run: its rounds, and instead of FedAvg a `strategy`, or FedAvgM with at most this `momentum`."""
 
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
     momentum: float | None = Field(default=None, ge=0, lt=1)
+    strategy: Literal["fedadagrad", "fedadam", "fedyogi", "fedmuon"] | None = optional()
+
+    @model_validator(mode="after")
+    def _has_one_strategy(self) -> Self:
+        if self.momentum is not None and self.strategy is not None:
+            raise ValueError(f"momentum is for fedavgm: expected none beside the strategy {self.strategy}")
+        return self
 
     def for_cohorts(self, sizes: Sequence[int], per_round: int) -> Self:
         """Return the defaults for rounds with `per_round` of the clients that have these numbers of examples.

@@ -97,6 +97,7 @@ def test_the_papers_defaults() -> None:
         "fedadagrad": (0.0, None, 1e-3),
         "fedadam": (0.9, 0.99, 1e-3),
         "fedyogi": (0.9, 0.99, 1e-3),
+        "fedmuon": (0.8, 0.99, 1e-6),
     }
     assert settings["fedavgm"]["momentum"] == 0.9
     assert StrategySettings() == StrategySettings(name="fedavg", server_learning_rate=1.0)
@@ -135,6 +136,7 @@ def test_the_names_of_a_state() -> None:
         "fedadagrad": ("v",),
         "fedadam": ("m", "v"),
         "fedyogi": ("m", "v"),
+        "fedmuon": ("m", "v"),
     }
     assert state_names(FedAdagrad(0.1, beta_1=0.5, tau=1e-3)) == ("m", "v")
 

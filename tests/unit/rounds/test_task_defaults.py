@@ -54,6 +54,28 @@ def test_the_tasks_defaults_fill_what_the_input_leaves_out(world, given, wanted)
     assert f"--strategy {wanted[1]}" in federate_command(found, record(world).defaults)
 
 
+@pytest.mark.parametrize(
+    ("given", "wanted"),
+    [
+        ({}, ("fedmuon", 0.001, "cosine")),
+        ({"strategy": {"server_learning_rate": 1.0, "schedule": {"name": "constant"}}}, ("fedmuon", 1.0, "constant")),
+        ({"strategy": {"name": "fedavg"}}, ("fedavg", 1.0, None)),
+    ],
+)
+def test_a_tasks_strategy_comes_with_its_defaults_and_keeps_what_was_given(federation, given, wanted):
+    own = SPEC.model_copy(update={"run_defaults": RunDefaults(rounds=9, strategy="fedmuon")})
+    put_program(federation.stores, "own", made=own)
+    federation.start(**given)
+    federation.start("again", run_id=RUN, **given)
+    found = record(federation).input.strategy
+    assert (found.name, found.server_learning_rate, found.schedule and found.schedule.name) == wanted
+
+
+def test_a_task_has_a_strategy_or_momentum():
+    with pytest.raises(ValueError, match="momentum is for fedavgm"):
+        RunDefaults(rounds=9, strategy="fedmuon", momentum=0.5)
+
+
 def test_the_general_default_is_another_input(world):
     world.start()
     with pytest.raises(RunInputDiffers, match="rounds was 60, now 10"):
