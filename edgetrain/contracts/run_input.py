@@ -56,7 +56,7 @@ STRATEGY_DEFAULTS: Final[dict[str, dict[str, float]]] = {
     "geometric_median": {"server_learning_rate": 1.0},
 }
 #: The default schedule of `fedmuon`, whose steps do not become smaller by themselves.
-MUON_SCHEDULE: Final = Schedule(name="cosine", final=0.02, warm_up=8)
+MUON_SCHEDULE: Final = Schedule(name="cosine", final=0.02, warm_up=15)
 #: Strategies with a rule that replaces the mean, so that a few false updates cannot move the result far.
 ROBUST_RULES: Final = frozenset({"median", "trimmed_mean", "krum", "multi_krum", "bulyan", "geometric_median"})
 #: Built-in strategies that add to the work of clients.

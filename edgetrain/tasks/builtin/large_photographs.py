@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from edgetrain import limits
-from edgetrain.contracts import ClientSettings, LossName, RunDefaults, Schedule, TensorSpec, TrainingDefaults
+from edgetrain.contracts import ClientSettings, LossName, RunDefaults, TensorSpec, TrainingDefaults
 from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.detection.model_choice import LARGE
 from edgetrain.tasks import backbones
@@ -36,18 +36,11 @@ class LargePhotographDetection(Detection):
     x: ClassVar[TensorSpec] = TensorSpec(name="x", shape=(SIDE, SIDE, 3))
     loss: ClassVar[LossName] = "soft_regions"
     validation_share: ClassVar[float] = limits.VALIDATION_SHARE
+    #: A client sends the gradient of one batch, and the server makes Muon's step. Local steps of Adam would distort its directions.
     client: ClassVar[ClientSettings] = ClientSettings(
-        epochs=1,
-        batch_size=4,
-        optimizer="adam",
-        learning_rate=0.0004,
-        schedule=Schedule(name="cosine", final=0.03, warm_up=6),
-        clip_norm=50.0,
-        mirror=True,
-        views=True,
-        shared_moments=True,
+        steps=1, batch_size=4, optimizer="sgd", learning_rate=0.004, clip_norm=50.0, mirror=True, views=True
     )
-    run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=60, momentum=0.75)
+    run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=320, strategy="fedmuon")
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
         epochs=100,
         examples_seen=10_000,
