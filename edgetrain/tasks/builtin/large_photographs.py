@@ -43,7 +43,7 @@ class LargePhotographDetection(Detection):
     run_defaults: ClassVar[RunDefaults | None] = RunDefaults(rounds=320, strategy="fedmuon")
     training_defaults: ClassVar[TrainingDefaults | None] = TrainingDefaults(
         epochs=100,
-        examples_seen=10_000,
+        examples_seen=13_500,
         batch_size=4,
         learning_rate=0.0004,
         patience=0,

@@ -63,7 +63,7 @@ def plain_soft_loss(answer, rows):
     logits = answer[..., :CLASSES]
     entropy = -heat * tf.math.log_sigmoid(logits) - (1 - heat) * tf.math.log_sigmoid(-logits)
     of_classes = weights * (heat - tf.sigmoid(logits)) ** 2 * entropy - names * tf.nn.log_softmax(logits)
-    of_boxes = box_weights * (1.5 / regions.BOX_WEIGHT) * tf.abs(answer[..., CLASSES:] - boxes)
+    of_boxes = box_weights * (3 / regions.BOX_WEIGHT) * tf.abs(answer[..., CLASSES:] - boxes)
     return tf.reduce_sum(of_classes) + tf.reduce_sum(of_boxes)
 
 

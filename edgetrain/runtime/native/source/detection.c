@@ -10,7 +10,7 @@
 enum { BOX_NUMBERS = 4 };
 static const float SPREAD = 0.09f, LEAST_EXTENT = 1e-4f, OBJECT_SIZE = 0.25f, CENTRE_WEIGHT = 1;
 static const float REGION_WEIGHT = 8, LEAST_SPREAD = 0.6f, LEAST_BUMP = 0.02f, RANK_STEP = 0x1p-20f;
-static const float SOFT_REGION_WEIGHT = 1.5f, FULL_CELLS = 4;
+static const float SOFT_REGION_WEIGHT = 3, FULL_CELLS = 4;
 
 typedef struct { float label, xmin, ymin, xmax, ymax, crowd; } Object;
 

@@ -22,7 +22,7 @@ from edgetrain.tasks.compiler.lowering.centres import box_losses_and_gradient
 from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
 from edgetrain.tasks.compiler.lowering.regions import Regions
 
-BOX_WEIGHT: Final = 1.5
+BOX_WEIGHT: Final = 3.0
 #: The scores of an object count at most as much as this many cells.
 FULL_CELLS: Final = 4.0
 
