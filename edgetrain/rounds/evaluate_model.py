@@ -118,7 +118,8 @@ def _evaluate(
         metrics = evaluate(program, model, *examples)
         if program.spec.kind == "detection":
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
-    min_score, doubt_score = _thresholds(stores.data, program, run, index, model) or (None, None)
+    chosen = _thresholds(stores.data, program, run, index, model) if _may_be_last(run, number) else None
+    min_score, doubt_score = chosen or (None, None)
     evaluated_at = clock()
     return EvaluatedRound(
         closed=closed,
@@ -201,6 +202,11 @@ def _on_clients(
         return ClientEvaluation(client=member.client, examples=member.num_examples, metrics=metrics, personal=personal)
 
     return tuple(map(measured, sample))
+
+
+def _may_be_last(run: RunRecord, number: int) -> bool:
+    """Return whether this round's model may be the one that is published."""
+    return number >= run.input.rounds or run.input.target is not None or run.input.budget_dollars is not None
 
 
 def _thresholds(
