@@ -368,7 +368,8 @@ class EvaluatedRound(Contract):
     """`evaluated.json`: the closed round with its metrics on the test set, and on clients' own test data.
 
     `cost` is set if the run has a budget, and `statistics` if clients keep theirs: those of the test set, with which the
-    model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds, chosen on the validation pictures.
+    model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds, chosen on the validation pictures
+    if the round may be the run's last.
     """
 
     closed: ClosedRound

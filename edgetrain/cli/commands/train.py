@@ -2,7 +2,7 @@
 
 import shlex
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import typer
 
@@ -12,7 +12,6 @@ from edgetrain.cli.display.verdicts import note_verdict
 from edgetrain.cli.numbers import share
 from edgetrain.cli.option_tables import with_data_options
 from edgetrain.cli.options import TaskOption
-from edgetrain.contracts.tasks import CentralOptimizer
 from edgetrain.deployment.places import make_importable, project_dir
 from edgetrain.errors import Interrupted, UsageError
 from edgetrain.sdk.data.options import DataOptions
@@ -52,7 +51,7 @@ def train(
         float | None, typer.Option(help="Peak learning rate.", show_default=TRAINERS_OWN, rich_help_panel=HOW)
     ] = None,
     optimizer: Annotated[
-        CentralOptimizer | None,
+        Literal["adam", "muon"] | None,
         typer.Option(
             help="Muon needs fewer steps than Adam for most networks with convolutions.",
             show_default="adam; muon for the model mobilenet-large",

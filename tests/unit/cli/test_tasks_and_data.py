@@ -420,7 +420,7 @@ def trainer(monkeypatch, tmp_path):
     def train_locally(task, folder, *, epochs=None, progress, **settings):
         calls.append(settings)
         progress(f"{task} for {epochs} epochs")
-        return SimpleNamespace(metrics={"accuracy": 0.97, "loss": 0.1}, folder=folder, seconds=3.0)
+        return SimpleNamespace(metrics={"accuracy": 0.97, "loss": 0.1}, folder=folder, seconds=3.0, quality=None)
 
     monkeypatch.setitem(sys.modules, "training_jobs.local", SimpleNamespace(train_locally=train_locally))
     return calls
@@ -445,6 +445,8 @@ def test_train_locally_passes_on_data_and_settings(edgetrain_, trainer, tmp_path
         "3",
         "--tune-backbone",
         "--views",
+        "--optimizer",
+        "muon",
     )
     assert edgetrain_("train", "--task", "detection", "--local", "--generate", "20", *settings).code == 0
     (call,) = trainer
@@ -456,6 +458,7 @@ def test_train_locally_passes_on_data_and_settings(edgetrain_, trainer, tmp_path
         "seed": 3,
         "tune_backbone": True,
         "views": True,
+        "optimizer": "muon",
     }
     assert "have no effect" in edgetrain_("train", "--task", "digits", "--local", "--clients", "3").stderr
     refused = edgetrain_("train", "--task", "digits", "--local", "--spot")

@@ -104,6 +104,8 @@ def test_the_published_file_is_small_loses_nothing_and_has_its_notice_and_thresh
     assert DetectorSpec.model_validate_json((version / keys.DETECTOR_FILE).read_bytes()).min_score == last.min_score
     manifest = Manifest.model_validate_json((version / keys.MANIFEST_FILE).read_bytes())
     assert last.min_score <= manifest.lineage["doubt_score"] == last.doubt_score
+    before = EvaluatedRound.model_validate_json((folder / "runs" / keys.evaluated_round(run.run_id, 19)).read_bytes())
+    assert before.min_score is None
 
 
 def test_each_model_has_its_own_input_and_keeps_the_datas_classes_and_room():
