@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from edgetrain.checks.data_and_program import import_command
 from edgetrain.checks.run_options import FLAGS
-from edgetrain.contracts import AT_SITES, DataIndex, RunDefaults, RunInput
+from edgetrain.contracts import AT_SITES, DataIndex, RunDefaults, RunInput, StrategySettings
 from edgetrain.reporting.numbers import exact
 
 #: Field of a run's input -> option of `edgetrain federate`. Other fields are passed with `--input`. `--devices` would change the
@@ -22,6 +22,12 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
     usual["round_timeout_seconds"] = run_input.default_deadline
+    strategy = run_input.strategy
+    own = StrategySettings(name=strategy.name)
+    if own.server_learning_rate != strategy.server_learning_rate:
+        del usual["strategy.server_learning_rate"]
+    if own.schedule is not None and strategy.schedule is None:
+        wanted["strategy.schedule"], usual["strategy.schedule"] = None, own.schedule
     always = {*ALWAYS, "sites", *(() if defaults is None else ["strategy.name"])} - (
         {"clients_per_round"} if run_input.sites else set()
     )

@@ -234,7 +234,7 @@ class PictureSource(ClientSource):
         if pictures > most and not self._is_whole and self._owner is None:
             raise DataFileInvalid(
                 f"client {client} has {pictures:,} training images: expected at most {most:,} for this model; "
-                "split them over more clients with --clients"
+                "split them over more clients with --clients, or name a model for smaller pictures with --model"
             )
 
 

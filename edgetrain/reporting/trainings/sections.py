@@ -249,7 +249,7 @@ def again(facts: TrainingFacts) -> Markup:
             "p",
             f"With edgetrain {record.code_version}. The training uses the data set that is current when it starts:",
         ),
-        [command(arguments) for arguments in (*import_commands(facts.data), typed)],
+        [command(arguments) for arguments in (*import_commands(facts.data, record.model), typed)],
         element(
             "p", "Replace CENTRAL_TRAINING_ARN by the output CentralTrainingArn (edgetrain outputs).", class_="note"
         )

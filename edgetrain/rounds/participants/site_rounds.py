@@ -34,7 +34,10 @@ def terms_for(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
         sites=run.input.sites,
         wants_metrics=wants_metrics(run, number, work),
         masks=tally_masks(run, work),
-        alone=Alone(rounds=number, settings=run.client) if work == "evaluate" else None,
+        # With fedmuon the server makes the steps, so the clients' settings alone would train nothing worth comparing.
+        alone=Alone(rounds=number, settings=run.client)
+        if work == "evaluate" and run.input.strategy.name != "fedmuon"
+        else None,
     )
 
 

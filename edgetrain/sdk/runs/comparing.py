@@ -92,6 +92,10 @@ def compare(federation: Federation, run_id: str, settings: Settings, progress: P
         raise UsageError(without_central(run.input.task))
     if run.input.sites:
         raise UsageError(f"the data of run {run_id!r} are at its sites: expected a run on imported data")
+    if run.input.strategy.name == "fedmuon":  # the clients' optimiser alone would make central training look bad
+        raise UsageError(
+            f"run {run_id!r} has the strategy fedmuon: expected another, or compare it with `edgetrain train --optimizer muon`"
+        )
     rounds = tuple(round_ for round_ in run.rounds if round_.metrics)
     if not rounds:
         raise UsageError(f"run {run_id!r} has no evaluated round: expected a run with at least one")

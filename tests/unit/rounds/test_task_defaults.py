@@ -12,6 +12,7 @@ from edgetrain.contracts import MOMENTS, ClientSettings, RunDefaults, RunRecord
 from edgetrain.errors import InvalidRunInput, RunInputDiffers
 from edgetrain.federated import weights
 from edgetrain.reporting.reproduce import federate_command
+from edgetrain.rounds.participants.site_rounds import terms_for
 from edgetrain.runtime.optimizers import Adam
 from tests.unit.fakes.programs import SPEC
 from tests.unit.rounds.conftest import RUN, put_program
@@ -142,3 +143,9 @@ def test_adam_continues_from_its_roots_with_the_second_moments_that_it_had():
 )
 def test_few_or_unequal_clients_get_less_momentum(sizes, per_round, momentum):
     assert RunDefaults(rounds=1, momentum=0.75).for_cohorts(sizes, per_round).momentum == momentum
+
+
+@pytest.mark.parametrize(("name", "is_compared"), [("fedavg", True), ("fedmuon", False)])
+def test_a_site_trains_alone_only_if_the_clients_settings_can_train(world, name, is_compared):
+    world.start(strategy={"name": name})
+    assert (terms_for(record(world), 1, "evaluate").alone is not None) == is_compared
