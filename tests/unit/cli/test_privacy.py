@@ -5,7 +5,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import RunShare, TrainingInput, TrainingRecord
 from edgetrain.contracts.estimates import PrivacyPlan
-from edgetrain.errors import InvalidRunInput
+from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.sdk.privacy.documents import PrivacyDocument
 from edgetrain.sdk.runs.comparing import Settings, compare
 from edgetrain.stores.base import write_record
@@ -85,4 +85,10 @@ def test_a_comparison_with_central_training_is_refused_under_a_budget(edgetrain_
     play(federation, ARN + "plain", {"task": "digits"}, publishes=False)
     edgetrain_("privacy", "budget", "digits", "--epsilon", "1")
     with pytest.raises(InvalidRunInput, match="have a privacy budget"):
+        compare(federation, "plain", Settings(), lambda *_: None)
+
+
+def test_a_comparison_with_central_training_is_refused_if_the_server_made_the_steps(federation):
+    play(federation, ARN + "plain", {"task": "digits", "strategy": {"name": "fedmuon"}}, publishes=False)
+    with pytest.raises(UsageError, match="train --optimizer muon"):
         compare(federation, "plain", Settings(), lambda *_: None)
