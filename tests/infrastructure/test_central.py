@@ -87,7 +87,10 @@ def test_who_writes_the_report_may_do_no_more(aws: Assembly) -> None:
     assert f"sagemaker:DescribeTrainingJob {jobs}" in found
     assert "s3:GetObjectVersion ${DataBucket.Arn}/datasets/*/test.safetensors" in found, "ranges are read of a version"
     assert {line.split()[1] for line in found if line.startswith("s3:GetObject ")} == {
-        *(f"${{DataBucket.Arn}}/datasets/*/{name}" for name in ("index.json", "test.safetensors")),
+        *(
+            f"${{DataBucket.Arn}}/datasets/*/{name}"
+            for name in ("index.json", "test.safetensors", "validation.safetensors")
+        ),
         *(f"${{ModelsBucket.Arn}}/models/*/{name}" for name in ("manifest.json", "task.json")),
         *(f"${{RunsBucket.Arn}}/trainings/*/{name}.json" for name in ("training", "scored", "outcome")),
         "${RunsBucket.Arn}/trainings/*/report.html",
