@@ -268,6 +268,7 @@ GRANTS = {
     "GetRunDetails": {
         *reads("Runs", RUN, *ROUND, "runs/*/reports/*.html"),
         "s3:GetObject ${ModelsBucket.Arn}/programs/*/task.json",
+        f"s3:GetObject ${{ModelsBucket.Arn}}/{MANIFEST}",  # for a detector's verdict
         *rows("GetItem", "RUNS"),
     },
     # It writes nothing, reads no example, and cannot ask the mask keeper.
