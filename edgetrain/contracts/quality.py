@@ -1,4 +1,4 @@
-"""How good a detector is at its score threshold: the counts, and the words for them."""
+"""Records of a detector's results at its score threshold, and of the verdict on it."""
 
 from typing import Any, Final, Literal
 
@@ -24,12 +24,12 @@ class BoxCounts(Contract):
 
     @property
     def found_share(self) -> float | None:
-        """Return the share of the objects that are found (the recall); None if there are none."""
+        """Return the recall, or None if there are no objects."""
         return self.right / self.objects if self.objects else None
 
     @property
     def wrong_share(self) -> float | None:
-        """Return the share of the boxes that are wrong (one minus the precision); None if there are none."""
+        """Return one minus the precision, or None if there are no boxes."""
         return self.wrong / (self.right + self.wrong) if self.right + self.wrong else None
 
     @property

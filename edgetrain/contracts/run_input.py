@@ -122,9 +122,8 @@ class StrategySettings(Contract):
     def _with_defaults(cls, given: Any) -> Any:
         if not isinstance(given, dict):
             return given
-        name = given.get(
-            "name"
-        )  # without one, the fields' own defaults are FedAvg's, and a task's defaults may replace them
+        # Without a name, the fields keep their own defaults, so that a task's defaults can replace them.
+        name = given.get("name")
         defaults: dict[str, Any] = STRATEGY_DEFAULTS.get(name, {}) if isinstance(name, str) else {}
         defaults = defaults | ({"schedule": MUON_SCHEDULE} if name == "fedmuon" else {})
         own = {field for settings in STRATEGY_DEFAULTS.values() for field in settings} - {"server_learning_rate"}

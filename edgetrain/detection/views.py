@@ -32,7 +32,7 @@ class View(NamedTuple):
 
 @dataclass(frozen=True)
 class Strength:
-    """How much a view differs from its picture.
+    """The settings of an augmentation.
 
     `place` draws the edges of the whole picture, from its width and height and the region that shows it. `colours` draws a matrix [3, 4]
     that is applied to (red, green, blue, 1). An object loses its box unless more than `least_share` of it is seen.

@@ -93,6 +93,6 @@ def _read_spec(file: Path) -> DetectorSpec:
 
 
 def _kind(detail: Any) -> tuple[str, list[int]]:
-    """Return a tensor's dtype and shape. A quantised one stands for float32."""
+    """Return a tensor's dtype and shape. A quantised tensor is reported as float32."""
     kind = np.float32 if detail["quantization"][0] else detail["dtype"]
     return np.dtype(kind).name, [int(extent) for extent in detail["shape"]]
