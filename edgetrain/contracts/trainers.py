@@ -24,6 +24,7 @@ PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
     "correct": ("proximal_mu",),
     "sample_weight": (),
     "seed": (),
+    "round": (),
 }
 
 

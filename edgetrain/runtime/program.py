@@ -87,12 +87,14 @@ class TrainingProgram:
         optimizer: Optimizer | None = None,
         correction: Correction | None = None,
         clock: Callable[[], float] = time.time,
+        round_number: int = 1,  # noqa: ARG002
     ) -> Outcome:
         """Train from `base` on batches that `rng` shuffles, with the given `settings` (`edgetrain.runtime.steps` has the equations).
 
         `x` is [examples, ...] and so is each of `y`, as `spec` defines; a weighted program also takes `sample_weight`. A batch smaller than
         the program's is masked; a larger one is split, and the gradients of its parts are added before the step. The returned loss is the
         client's own, without FedProx's term. `deadline` is in seconds of `clock`. For `optimizer` see `train_on`.
+        Only a trainer reads `round_number`.
 
         With `example_privacy` the steps are those of `edgetrain.runtime.private_steps`, and nothing depends on `rng`.
 

@@ -31,6 +31,7 @@ class SelfTrainingProgram(Protocol):
         optimizer: Optimizer | None = None,
         correction: Correction | None = None,
         clock: Callable[[], float] = time.time,
+        round_number: int = 1,
     ) -> Outcome:
         """See `TrainingProgram.train`."""
         ...

@@ -95,6 +95,7 @@ def make_update(
                 optimizer=adam,
                 correction=correction,
                 clock=clock,
+                round_number=terms.round,
             )
         except TrainingFailed as error:
             if terms.privacy is None:

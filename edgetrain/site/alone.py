@@ -46,7 +46,15 @@ def compare(
         of_round = settings.model_copy(update={"learning_rate": rate, "schedule": None})
         draws = draws_of(order.model.terms.seed, number, order.site)
         outcome = program.train(
-            own, examples.x, examples.y, of_round, draws, deadline=until, optimizer=optimizer, clock=clock
+            own,
+            examples.x,
+            examples.y,
+            of_round,
+            draws,
+            deadline=until,
+            optimizer=optimizer,
+            clock=clock,
+            round_number=number,
         )
         if outcome.stopped:
             break

@@ -11,6 +11,8 @@ from edgetrain.runtime.trainers.parameters import FIRST, Parameter, parameters_o
 
 #: The entries of `fit`'s metrics that are taken as the training loss.
 LOSSES: Final = ("train_loss", "loss")
+#: Flower's name for the parameter `round`.
+SERVER_ROUND: Final = "server_round"
 Function = Callable[..., Any]
 
 
@@ -26,10 +28,13 @@ def from_flower(
     Args:
         client: Returns the `NumPyClient` for the examples `x, y`. Further parameters, such as `epochs=1`, are those of a `train`.
         initial: Returns the first parameters, as a list, or as a dict whose names the weights then have.
-        config: What `fit` and `evaluate` get as their config; or a function that returns it, with parameters as `client` has them.
+        config: What `fit` and `evaluate` get as their config; or a function that returns it, with parameters as `client` has them,
+            or with `server_round`.
         metrics: The metrics to take from `evaluate`, as the file's `metrics` names them; or these names -> the client's.
     """
     config_of = config if callable(config) else lambda: dict(config or {})
+    if SERVER_ROUND in inspect.signature(config_of).parameters:
+        config_of = _with_round(config_of)
     of_client, of_config = parameters_of("client", client, FIRST[1:]), parameters_of("config", config_of, ())
     taken = of_config | of_client
     for name, parameter in taken.items():
@@ -76,6 +81,21 @@ def from_flower(
     vars(train).update(__wrapped__=client, __signature__=inspect.Signature([*first, *rest]))
     vars(evaluate).update(__wrapped__=client, __signature__=inspect.Signature(first))
     return initial_weights, train, evaluate
+
+
+def _with_round(config: Function) -> Function:
+    """Return `config` with `round` in place of its parameter `server_round`. An evaluation gets its default, or else 1."""
+    parameters = dict(inspect.signature(config).parameters)
+    default = parameters.pop(SERVER_ROUND).default
+    first = 1 if default is Parameter.empty else default
+
+    def renamed(**settings: Any) -> Any:
+        return config(**{SERVER_ROUND: settings.pop("round", first)}, **settings)
+
+    taken = [Parameter("round", Parameter.POSITIONAL_OR_KEYWORD, default=first), *parameters.values()]
+    named = [one.replace(kind=Parameter.KEYWORD_ONLY) if one.kind < one.VAR_POSITIONAL else one for one in taken]
+    vars(renamed).update(__wrapped__=config, __signature__=inspect.Signature(sorted(named, key=lambda one: one.kind)))
+    return renamed
 
 
 def _unwrapped(client: Any) -> Any:

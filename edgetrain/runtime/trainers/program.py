@@ -59,6 +59,7 @@ class TrainerProgram:
         optimizer: Optimizer | None = None,
         correction: Correction | None = None,
         clock: Callable[[], float] = time.time,
+        round_number: int = 1,
     ) -> Outcome:
         """Call the user's `train`. `steps` of the result is 0 if they are unknown.
 
@@ -77,7 +78,13 @@ class TrainerProgram:
         mu = 0.0 if "proximal_mu" in takes else settings.proximal_mu
         correct = Correct(base, mu, correction)
         weighted = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
-        offered = {**plain_values(settings), "batches": batches, "correct": correct, "seed": seed}
+        offered = {
+            **plain_values(settings),
+            "batches": batches,
+            "correct": correct,
+            "seed": seed,
+            "round": round_number,
+        }
         offered[SAMPLE_WEIGHT] = weighted
         with blamed("train", self._train, self._files, TrainingFailed), seeded(seed):
             returned = self._train(*arguments, **{name: offered[name] for name in takes})

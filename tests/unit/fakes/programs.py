@@ -50,6 +50,7 @@ class ToyProgram:
         optimizer: None = None,
         correction: Correction | None = None,
         clock: Callable[[], float],
+        round_number: int = 1,
     ) -> Outcome:
         self.calls += 1
         if self.fault is not None:

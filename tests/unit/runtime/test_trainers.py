@@ -143,3 +143,22 @@ def test_two_trainers_in_one_process_each_get_their_own_module(tmp_path: Path) -
         (folder / "step_size.py").write_text(f"BY = {by}\n")
         programs[by] = built(folder, "weights\nfrom step_size import BY\n")[0]
     assert [Code.of_archive(programs[by], "toy.py").run().BY for by in (1, 2, 1)] == [1, 2, 1]
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "weights\ndef train(weights, x, y, round):\n    return {name: 2 * old + round for name, old in weights.items()}",
+        FLOWER.replace("array + ", "2 * array + ")
+        .replace("np.ones(2)]", "np.zeros(2)]")
+        .replace('{"by": 3}', 'lambda server_round: {"by": server_round}')
+        .replace("9,", "20,")
+        .replace("client =", "    evaluate = lambda self, parameters, config: (1.0, 1, {'accuracy': 0.5})\nclient ="),
+    ],
+    ids=["train", "flower"],
+)
+def test_train_gets_the_number_of_the_round(tmp_path: Path, body: str) -> None:
+    built(tmp_path, body)
+    data = {name: (np.zeros((20, 3), np.float32), np.arange(20) % 2) for name in "ab"}
+    found = edgetrain.simulate(tmp_path / "toy.py", data=data, test=(X, Y), rounds=3, processes=1, progress=False)
+    assert {float(value) for array in found.weights.values() for value in array.flat} == {(1 * 2 + 2) * 2 + 3}
