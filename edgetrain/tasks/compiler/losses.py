@@ -13,6 +13,7 @@ import keras
 import tensorflow as tf
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TaskSpec
+from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.metrics.task_metrics import is_single_logit
 from edgetrain.tasks.base import Task
@@ -41,8 +42,10 @@ def centres(objects: Tensor, answer: Tensor, name: str = "centres") -> Tensor:
 
     @tf.custom_gradient  # type: ignore[untyped-decorator]
     def loss(by_place: Tensor) -> tuple[Tensor, Callable[[Tensor], Tensor]]:
-        losses, gradient = DETECTOR_LOSSES[name](by_place, tf.cast(objects, tf.float32))
-        return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, by_place.shape[2], 1])
+        height, width, batch, channels = by_place.shape
+        of_map = DETECTOR_LOSSES[name](tf.cast(objects, tf.float32), height, width, channels - BOX_NUMBERS)
+        losses, gradient = of_map(by_place)
+        return losses, lambda upstream: gradient * tf.reshape(upstream, [1, 1, batch, 1])
 
     return loss(tf.transpose(answer, [1, 2, 0, 3]))
 

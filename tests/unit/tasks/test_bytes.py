@@ -33,6 +33,10 @@ PROGRAMS = {
         "0e354cbc5f3dfceda5d703b4d21f4c5f7afef982426e239ae71a90c23b4d6e8b",
         "a7556919dd131981de88f8ba0618efe4a897b7a0ba7f20ba4327c869dc13b796",
     ),
+    ("detection", "mobilenet"): (
+        "83ab9029dbdc3663dcccdbbd9b364fa2ff9e1c924e478a4429c3a91385869e10",
+        "cf971b6f5db67c07553d581be4b52f71252e4e23b380041c1015a369bb4ddfd1",
+    ),
 }
 
 
@@ -52,7 +56,7 @@ def without_range(spec):
     [pytest.param(task, name, marks=() if task == "digits" else pytest.mark.slow) for task, name in PROGRAMS],
 )
 def test_a_program_keeps_its_bytes(task, name):
-    chosen = get_task(task)
+    chosen = get_task(task).with_model(name)
     model = exporting.seeded(chosen.models()[name], 7)
     spec = task_spec(chosen, name, weight_specs(model))
     found = exporting.export_program(model, spec), without_range(spec).model_dump_json(indent=2).encode()

@@ -126,11 +126,12 @@ def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
     share = share * share * targets.counted
     heat = peak * q * q * minus_log_p + share * p * p * minus_log_q
     d_heat = share * p * p * (p + 2.0 * q * minus_log_q) - peak * q * q * (q + 2.0 * p * minus_log_p)
-    boxes, d_boxes = box_losses_and_gradient(apart, targets.centres * BOX_WEIGHT)
-    return tf.reduce_sum(heat, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3]), concat([d_heat, d_boxes])
+    side = sign_of(apart)
+    weight = targets.centres * BOX_WEIGHT
+    boxes = tf.abs(apart) * weight
+    return tf.reduce_sum(heat, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3]), concat([d_heat, side * weight])
 
 
-def box_losses_and_gradient(apart: Tensor, weights: Tensor) -> tuple[Tensor, Tensor]:
-    """Return the weighted absolute values of the boxes' errors, and their gradient."""
-    side = tf.minimum(tf.maximum(apart * SCALE, -1.0), 1.0)
-    return tf.abs(apart) * weights, side * weights
+def sign_of(apart: Tensor) -> Tensor:
+    """Return the gradient of the absolute value."""
+    return tf.minimum(tf.maximum(apart * SCALE, -1.0), 1.0)

@@ -12,7 +12,7 @@ import tensorflow as tf
 
 from edgetrain.tasks.compiler.lowering import centres, regions, soft_regions
 from edgetrain.tasks.compiler.lowering.blocks import ImageShape
-from edgetrain.tasks.compiler.lowering.centres import BOX_NUMBERS, Targets, losses_and_gradient
+from edgetrain.tasks.compiler.lowering.centres import BOX_NUMBERS, losses_and_gradient
 from edgetrain.tasks.compiler.lowering.ops import SCALE, Tensor, positive
 
 
@@ -103,17 +103,13 @@ FAST_LOSSES: Final[Mapping[str, Loss]] = {
     "squared_hinge": NumberLoss(_squared_hinge),
 }
 
-
-def _focal(targets_of: Callable[[Tensor, int, int, int], Targets], z: Tensor, objects: Tensor) -> tuple[Tensor, Tensor]:
-    height, width, _, channels = z.shape
-    return losses_and_gradient(z, targets_of(objects, height, width, channels - BOX_NUMBERS))
-
-
-#: For an output [height, width, batch, classes + 4] and objects [batch, most, 6], these return each picture's loss and the gradient.
-DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, Tensor], tuple[Tensor, Tensor]]]] = {
-    "centres": partial(_focal, centres.targets_of),
-    "regions": partial(_focal, regions.targets_of),
-    "soft_regions": soft_regions.losses_and_gradient,
+#: For an output [height, width, batch, classes + 4], this returns each picture's loss, and the gradient of their sum.
+MapLoss = Callable[[Tensor], tuple[Tensor, Tensor]]
+#: These return that function for objects [batch, most, 6], the map's height and width, and the number of classes.
+DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, int, int, int], MapLoss]]] = {
+    "centres": lambda *given: partial(losses_and_gradient, targets=centres.targets_of(*given)),
+    "regions": lambda *given: partial(losses_and_gradient, targets=regions.targets_of(*given)),
+    "soft_regions": lambda *given: partial(soft_regions.losses_and_gradient, regions=soft_regions.regions_of(*given)),
 }
 
 
@@ -121,12 +117,13 @@ class CentreLoss:
     """The loss for a map of centres and boxes, in rows, and objects [batch, most, 6] (`edgetrain.tasks.compiler.lowering.centres`)."""
 
     def __init__(self, shape: ImageShape, name: str) -> None:
-        self._shape, self._loss = shape, DETECTOR_LOSSES[name]
+        self._shape, self._loss_for = shape, DETECTOR_LOSSES[name]
 
     def __call__(self, answer: Tensor, y: Tensor, mask: Tensor, learning_rate: Tensor) -> tuple[Tensor, Tensor]:
         """See `Loss`."""
         s = self._shape
-        losses, gradient = self._loss(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]), y)
+        loss = self._loss_for(y, s.height, s.width, s.channels - BOX_NUMBERS)
+        losses, gradient = loss(tf.reshape(answer, [s.height, s.width, s.batch, s.channels]))
         share = 1.0 / tf.maximum(tf.reduce_sum(mask), 1.0)
         weight = tf.reshape(mask * (learning_rate * share), [1, 1, s.batch, 1])
         return tf.reduce_sum(losses * mask) * share, tf.reshape(gradient * weight, s.rows)

@@ -18,7 +18,7 @@ from typing import Final
 import tensorflow as tf
 
 from edgetrain.detection.centres import BOX_NUMBERS
-from edgetrain.tasks.compiler.lowering.centres import box_losses_and_gradient
+from edgetrain.tasks.compiler.lowering.centres import sign_of
 from edgetrain.tasks.compiler.lowering.ops import Tensor, concat, matmul
 from edgetrain.tasks.compiler.lowering.regions import Regions
 
@@ -27,11 +27,15 @@ BOX_WEIGHT: Final = 3.0
 FULL_CELLS: Final = 4.0
 
 
-def losses_and_gradient(z: Tensor, objects: Tensor) -> tuple[Tensor, Tensor]:
+def regions_of(objects: Tensor, height: int, width: int, classes: int) -> Regions:
+    """Return the regions of `objects` [batch, most, 6] on a map of height x width cells."""
+    return Regions(objects, height, width, classes, BOX_WEIGHT)
+
+
+def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
     """Return the loss of each picture, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
     height, width, batch, channels = z.shape
     classes = channels - BOX_NUMBERS
-    regions = Regions(objects, height, width, classes, BOX_WEIGHT)
     targets, per_bump = regions.targets, regions.by_picture(regions.share * (1 / BOX_WEIGHT))
 
     def by_class(cells: Tensor) -> Tensor:
@@ -42,7 +46,7 @@ def losses_and_gradient(z: Tensor, objects: Tensor) -> tuple[Tensor, Tensor]:
     scores, d_scores = _quality_focal(logits, targets.heat, targets.counted - targets.counted * own + evened)
     names, d_names = _cross_entropy(logits, by_class(regions.owned * regions.bumps * per_bump))
     apart = tf.slice(z, [0, 0, 0, classes], [height, width, batch, BOX_NUMBERS]) - targets.boxes
-    boxes, d_boxes = box_losses_and_gradient(apart, targets.centres)
+    boxes, d_boxes = tf.abs(apart) * targets.centres, sign_of(apart) * targets.centres
     losses = tf.reduce_sum(scores + names, [0, 1, 3]) + tf.reduce_sum(boxes, [0, 1, 3])
     return losses, concat([d_scores + d_names, d_boxes])
 
