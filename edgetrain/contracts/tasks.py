@@ -280,6 +280,10 @@ class FrozenWeight(Contract):
     axes: tuple[int, ...]
 
 
+#: In place of the input of a task whose trainer reads its own data. It is not written to `task.json`.
+NO_INPUT: Final = TensorSpec(name="x", shape=(0,))
+
+
 class TaskSpec(Contract):
     """`task.json`: everything that a host needs to run a training program without TensorFlow.
 
@@ -303,8 +307,8 @@ class TaskSpec(Contract):
     title: str
     model: str
     program_batch: int = Field(ge=1)
-    x: TensorSpec
-    y: tuple[TensorSpec, ...]
+    x: TensorSpec = Field(default=NO_INPUT, exclude_if=lambda tensor: tensor == NO_INPUT)
+    y: tuple[TensorSpec, ...] = Field(default=(), exclude_if=lambda tensors: not tensors)
     weights: tuple[TensorSpec, ...]
     labels: tuple[str, ...] = ()
     loss: LossName
@@ -333,6 +337,12 @@ class TaskSpec(Contract):
             return {"kind": "detection", **given}
         return given
 
+    @model_validator(mode="after")
+    def _describes_its_examples(self) -> Self:
+        if (self.x == NO_INPUT, not self.y) != (self.reads_own_data,) * 2:
+            raise ValueError("expected x and y, unless a trainer reads its own data: then neither")
+        return self
+
     @model_serializer(mode="wrap")
     def _as_earlier_versions(self, write: SerializerFunctionWrapHandler) -> dict[str, Any]:
         """Omit fields with their defaults that earlier versions did not write, so that the same program keeps its id."""
@@ -340,6 +350,11 @@ class TaskSpec(Contract):
         if self.kind == "classification" or self.loss == "centres":
             written.pop("kind", None)
         return written
+
+    @property
+    def reads_own_data(self) -> bool:
+        """Return whether the task's trainer has a `read`. Then `x` is `NO_INPUT`, `y` is empty, and `labels` and `metrics` may be."""
+        return self.trainer is not None and self.trainer.reads
 
     @property
     def program_file(self) -> str:
@@ -369,7 +384,7 @@ class TaskSpec(Contract):
     @property
     def steps(self) -> tuple[int, ...]:
         """Return the shape of an example's steps if each has its own class, otherwise ()."""
-        return self.y[0].shape if self.kind == "classification" else ()
+        return self.y[0].shape if self.kind == "classification" and self.y else ()
 
     @property
     def learned(self) -> tuple[TensorSpec, ...]:

@@ -32,7 +32,8 @@ class TrainerSpec(Contract):
     """A trainer's code, by the name of its main `file` and the hash that owners allow.
 
     `takes` are the parameters of its `train` after the weights and the examples. `dtypes` has the types of weights that the code has
-    in another type than float32. `uses_sgd` is the file's statement that its steps are SGD's, at the round's learning rate.
+    in another type than float32. `uses_sgd` is the file's statement that its steps are SGD's, at the round's learning rate. If it `reads`,
+    its own `read` makes a client's data from a folder, and the task has no `x` and no `y` (docs/trainer_data.md).
     """
 
     file: str
@@ -40,6 +41,7 @@ class TrainerSpec(Contract):
     takes: tuple[str, ...] = ()
     uses_sgd: bool = False
     dtypes: dict[str, str] = Field(default_factory=dict)
+    reads: bool = Field(default=False, exclude_if=lambda reads: not reads)
 
 
 def without_keras(task: str) -> str:
@@ -50,6 +52,14 @@ def without_keras(task: str) -> str:
 def without_central(task: str) -> str:
     """Return the sentence for a request to train centrally."""
     return f"task {task} has its own trainer, which central training does not run: simulate it with one client, or call its train yourself"
+
+
+def without_arrays(task: str, what: str) -> str:
+    """Return the sentence for a request, `what`, that needs examples in arrays."""
+    return (
+        f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate`, "
+        "`edgetrain device train` or a site's policy (docs/trainer_data.md)"
+    )
 
 
 def settings_read(takes: tuple[str, ...]) -> frozenset[str]:

@@ -13,6 +13,7 @@ from edgetrain.contracts import INPUT_NAMES, SAMPLE_WEIGHT, TABLE_COLUMNS, X_RAN
 from edgetrain.datasets.client_parts import rows_of
 from edgetrain.datasets.opening import Folder
 from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.runtime.own_data import Inputs
 from edgetrain.tables import Columns, Date
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.text.option_words import Words, worded
@@ -23,15 +24,16 @@ Array = npt.NDArray[Any]
 @dataclass(frozen=True)
 class ClientExamples:
     """A client's training examples and its test set, which may have no rows. Labels are by name, and `y` may have `sample_weight`.
+    If a trainer has read them, both inputs are `OwnData`, and there are no labels.
 
     `notes` say what was left out. They name files, lines and cells, so they are only for the owner. `columns` are the names of an
     example's numbers, if they are from tables and the task does not describe them. `persons` and `test_persons` have a number for each
     example that those of one person share; None if the owner names no `person_column`.
     """
 
-    x: Array
+    x: Inputs
     y: dict[str, Array]
-    test_x: Array
+    test_x: Inputs
     test_y: dict[str, Array]
     notes: tuple[str, ...]
     columns: tuple[str, ...] = ()

@@ -3,12 +3,13 @@
 import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
 from edgetrain.errors import UsageError
+from edgetrain.runtime.own_data import Inputs, OwnData
 from edgetrain.text.option_words import option
 
 #: Largest fraction of a client's examples that `HoldOut.together` may use.
@@ -77,6 +78,8 @@ class StableHoldOut(HoldOut):
         return set(np.flatnonzero(StableHoldOut(share, self.seed + 1).among(client, count, contents)).tolist())
 
 
-def contents_of(x: npt.NDArray[Any], persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
-    """Yield what decides each example's set: its person if that is known, or else its input."""
+def contents_of(x: Inputs, persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
+    """Yield what decides each example's set: its person if that is known, or else its input, or the number of a trainer's own item."""
+    if isinstance(x, OwnData):
+        return (number.to_bytes(8) for number in range(len(x)))
     return (one.tobytes() for one in (x if persons is None else persons))

@@ -13,6 +13,7 @@ from edgetrain.datasets.client_parts import rows_of
 from edgetrain.datasets.one_client import Array, ClientExamples
 from edgetrain.errors import DataInvalid
 from edgetrain.owner import layout
+from edgetrain.runtime.own_data import Inputs
 from edgetrain.runtime.private_steps import secret_draws
 from edgetrain.runtime.steps import EvenBatches, Rows
 from edgetrain.runtime.updates import OwnChoices, sample_for
@@ -24,7 +25,7 @@ SECRET_BYTES: Final = 32
 class Drawn(NamedTuple):
     """The examples of a round. `persons` says whose they are, if several may be of one person."""
 
-    x: Array
+    x: Inputs
     y: dict[str, Array]
     persons: Array | None
     choices: OwnChoices

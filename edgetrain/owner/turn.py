@@ -19,6 +19,7 @@ from edgetrain.owner.drawing import SecretOrder, drawn_for
 from edgetrain.owner.handing_over import parse_spec, sent_update
 from edgetrain.runtime.metrics import tallies
 from edgetrain.runtime.metrics.noisy_tallies import noisy_tally_of
+from edgetrain.runtime.own_data import as_array
 from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check_named
 from edgetrain.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.stores.base import ObjectStore
@@ -156,7 +157,7 @@ def _with_noise(
         )
         return None
     rows = slice(None) if examples.test_persons is None else np.unique(examples.test_persons, return_index=True)[1]
-    x, labels = examples.test_x[rows], examples.test_y[program.spec.y[0].name][rows]
+    x, labels = as_array(examples.test_x)[rows], examples.test_y[program.spec.y[0].name][rows]
     return tally_for(
         noisy_tally_of(program, without_auxiliary(base), x, labels, noise), order.terms, order.site, order.peers
     )

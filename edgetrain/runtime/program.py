@@ -24,6 +24,7 @@ from edgetrain.runtime.litert_engine import LiteRTEngine
 from edgetrain.runtime.loading import check_signatures, classes_of, load
 from edgetrain.runtime.metrics.custom_metrics import own_metrics
 from edgetrain.runtime.optimizers import Optimizer, optimizer_of
+from edgetrain.runtime.own_data import Inputs, as_array
 from edgetrain.runtime.private_steps import NoisyGradients, secret_draws
 from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches
 from edgetrain.runtime.viewed import Viewed
@@ -78,7 +79,7 @@ class TrainingProgram:
     def train(
         self,
         base: Mapping[str, Float32],
-        x: Float32,
+        x: Inputs,
         y: Mapping[str, Array],
         settings: ClientSettings,
         rng: np.random.Generator,
@@ -102,6 +103,7 @@ class TrainingProgram:
             DataInvalid: the examples or `base` do not match `spec`, or `example_privacy` cannot cover the program.
             TrainingFailed: the loss is not finite.
         """
+        x = as_array(x)
         planned = _planned(x, settings, rng)
         return self.train_on(
             base,

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import Protocol, TypeAlias, runtime_checkable
 
 import numpy as np
@@ -9,6 +10,7 @@ import numpy as np
 from edgetrain.contracts import ClientSettings, RoundTerms, TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.optimizers import Optimizer
+from edgetrain.runtime.own_data import Inputs, OwnData, Reader
 from edgetrain.runtime.program import Array, Float32, Outcome, TrainingProgram
 from edgetrain.runtime.steps import Correction
 
@@ -18,11 +20,17 @@ class SelfTrainingProgram(Protocol):
     """A program that trains and measures in its own way."""
 
     spec: TaskSpec
+    #: Whether its `read` divides a folder into the splits itself.
+    reads_splits: bool
+
+    def read(self, folder: Path, split: str, reader: Reader) -> OwnData:
+        """Return the examples in a folder, if `spec.reads_own_data`. See `edgetrain.datasets.own_reading`."""
+        ...
 
     def train(
         self,
         base: Mapping[str, Float32],
-        x: Float32,
+        x: Inputs,
         y: Mapping[str, Array],
         settings: ClientSettings,
         rng: np.random.Generator,
@@ -36,7 +44,7 @@ class SelfTrainingProgram(Protocol):
         """See `TrainingProgram.train`."""
         ...
 
-    def evaluate(self, weights: Mapping[str, Float32], x: Array, y: Mapping[str, Array]) -> dict[str, float]:
+    def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
         """Return `loss` and the metrics that `spec` names. They may be NaN."""
         ...
 

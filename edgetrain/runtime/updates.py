@@ -20,6 +20,7 @@ from edgetrain.federated.strategies.client import ClientState
 from edgetrain.federated.strategies.client_sides import client_side_of
 from edgetrain.runtime.client_side import run_client_side
 from edgetrain.runtime.optimizers import Adam
+from edgetrain.runtime.own_data import Inputs
 from edgetrain.runtime.program import Outcome
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction, Rows
@@ -59,7 +60,7 @@ class OwnChoices:
 def make_update(
     program: Program,
     base: Tensors,
-    x: npt.NDArray[Any],
+    x: Inputs,
     y: Mapping[str, npt.NDArray[Any]],
     assignment: Assignment,
     *,

@@ -92,6 +92,8 @@ class Task(ABC):
     validation_share: ClassVar[float] = 0.0
     #: Whether it brings its own code for training and measuring (`edgetrain.tasks.files.trainer_file`).
     is_trainer: ClassVar[bool] = False
+    #: Whether that code also reads a client's folder. Then `x` is `NO_INPUT` and `y` is empty.
+    reads_own_data: ClassVar[bool] = False
 
     def changed(self, **attributes: Any) -> Self:
         """Return the same task with other attributes."""

@@ -115,7 +115,7 @@ def complaint_about(task: Any) -> str | None:
             return f"metrics has its function {metric}: expected a name that ends in {', '.join(ENDINGS)}, to interpret its values"
         if not is_own and not can_measure(task.kind, metric_named(metric) or ""):
             return f"metrics has {metric!r}: expected functions of the class, or some of {', '.join(known)}"
-    if task.is_trainer and not listed:
+    if task.is_trainer and not listed and not task.reads_own_data:
         return f"metrics is empty: expected at least one besides the loss, such as {known[0]}"
     named = tuple(listed if task.is_trainer else (metric_named(metric) or metric for metric in listed))
     if named != task.metrics:

@@ -17,6 +17,7 @@ from edgetrain.detection.thresholds import Thresholds, counts_of, thresholds_of
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.metrics.task_metrics import can_measure, measured
+from edgetrain.runtime.own_data import Inputs, as_array
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 
@@ -39,7 +40,7 @@ class Tested:
 def evaluate(
     program: Program,
     weights: Mapping[str, Float32],
-    x: Array,
+    x: Inputs,
     y: Mapping[str, Array],
     *,
     only_defined: bool = False,
@@ -66,9 +67,11 @@ def evaluate(
     return {"loss": found.loss, **scores}
 
 
-def tested(program: TrainingProgram, weights: Mapping[str, Float32], x: Array, y: Mapping[str, Array]) -> Tested | None:
+def tested(
+    program: TrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
+) -> Tested | None:
     """Run the model on test examples; return None if it masks all of them as padding. For the errors see `evaluate`."""
-    (tensor,) = program.spec.y
+    x, (tensor,) = as_array(x), program.spec.y
     labels = y.get(tensor.name)
     if labels is None or labels.shape != (len(x), *tensor.shape) or not len(x):
         raise DataInvalid(f"{len(x)} examples: expected at least one, each with a label in {tensor.name}")

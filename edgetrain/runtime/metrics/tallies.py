@@ -30,6 +30,7 @@ from edgetrain.runtime.metrics.tally_parts import (
     recipe_of,
     score_counts_of,
 )
+from edgetrain.runtime.own_data import Inputs
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 
 Array = npt.NDArray[Any]
@@ -75,7 +76,7 @@ def tally_size(spec: TaskSpec, *, constant_box: bool = False) -> int:
 def tally_of(
     program: Program,
     weights: Mapping[str, npt.NDArray[np.float32]],
-    x: Array,
+    x: Inputs,
     y: Mapping[str, Array],
     *,
     constant_box: bool = False,

@@ -1,7 +1,7 @@
 """The parameters of a user's `train`. Its signature says which settings it reads, and has their defaults."""
 
 import inspect
-from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, MutableMapping
 from typing import Any, Final
 
 import numpy as np
@@ -14,11 +14,15 @@ from edgetrain.runtime.trainers.calls import Misused
 
 #: The arguments that `train` and `evaluate` get by position.
 FIRST: Final = ("weights", "x", "y")
+#: The same in a file that has `read`.
+WITH_READ: Final = ("weights", "data")
 Parameter = inspect.Parameter
 
 
-def parameters_of(what: str, function: Callable[..., Any], first: tuple[str, ...] = FIRST) -> dict[str, Parameter]:
-    """Return those of a function's parameters after the `first` that Edgetrain fills in. Others need a default, which they keep.
+def parameters_of(
+    what: str, function: Callable[..., Any], first: tuple[str, ...] = FIRST, offered: Collection[str] = PARAMETERS
+) -> dict[str, Parameter]:
+    """Return those of a function's parameters after the `first` that are `offered`. Others need a default, which they keep.
 
     Raises:
         Misused: it cannot be called with these.
@@ -31,13 +35,13 @@ def parameters_of(what: str, function: Callable[..., Any], first: tuple[str, ...
     named = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
     rest = {name: one for name, one in signature.parameters.items() if name not in bound}
     for name, one in rest.items():
-        is_filled = name in PARAMETERS and one.kind in named
+        is_filled = name in offered and one.kind in named
         if one.kind is Parameter.VAR_KEYWORD or (not is_filled and one.default is Parameter.empty):
             raise Misused(
-                f"{what} has the parameter {one}: expected one with a default, or one of {', '.join(PARAMETERS)}",
+                f"{what} has the parameter {one}: expected one with a default, or one of {', '.join(offered)}",
                 function,
             )
-    return {name: one for name, one in rest.items() if name in PARAMETERS and one.kind in named}
+    return {name: one for name, one in rest.items() if name in offered and one.kind in named}
 
 
 def defaults_of(parameters: Mapping[str, Parameter]) -> dict[str, Any]:

@@ -1,17 +1,19 @@
-"""A user's `train` and `evaluate` behind the methods of a training program."""
+"""A user's `read`, `train` and `evaluate` behind the methods of a training program."""
 
 import math
 import time
 from collections.abc import Callable, Mapping
 from numbers import Integral
+from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec
-from edgetrain.errors import DataInvalid, ProgramInvalid, TaskInvalid, TrainingFailed
+from edgetrain.errors import DataFileInvalid, DataInvalid, ProgramInvalid, TaskInvalid, TrainingFailed
 from edgetrain.runtime.optimizers import Optimizer
+from edgetrain.runtime.own_data import Inputs, OwnData, Reader, as_array
 from edgetrain.runtime.program import Outcome, TrainingProgram
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction
@@ -19,6 +21,7 @@ from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
+from edgetrain.runtime.trainers.reading import SPLIT, call_read, read_parameters
 
 #: Seeds are below this, which every framework accepts.
 SEEDS: Final = 2**31
@@ -46,11 +49,25 @@ class TrainerProgram:
         with blamed("its import", None, self._files, ProgramInvalid):
             module = code.run()
             self._train, self._evaluate = module.train, module.evaluate
+            self._read = module.read if trainer.reads else None
+            self.reads_splits = self._read is not None and SPLIT in read_parameters(self._read)
+
+    def read(self, folder: Path, split: str, reader: Reader) -> OwnData:
+        """Call the user's `read`. It gets the `split` only if it has this parameter.
+
+        Raises:
+            DataFileInvalid: the code raises, or returns nothing that counts examples. The message may quote the files.
+            DataInvalid: the trainer takes arrays.
+        """
+        if self._read is None:
+            raise DataInvalid(f"the trainer of task {self.spec.task!r} has no read: expected examples in arrays")
+        with blamed(f"read of {folder}", self._read, self._files, DataFileInvalid), seeded(0):
+            return call_read(self._read, folder.absolute(), split, reader)
 
     def train(
         self,
         base: Mapping[str, Float32],
-        x: Float32,
+        x: Inputs,
         y: Mapping[str, Array],
         settings: ClientSettings,
         rng: np.random.Generator,
@@ -77,7 +94,6 @@ class TrainerProgram:
         # A function that takes the setting adds FedProx's term itself.
         mu = 0.0 if "proximal_mu" in takes else settings.proximal_mu
         correct = Correct(base, mu, correction)
-        weighted = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
         offered = {
             **plain_values(settings),
             "batches": batches,
@@ -85,7 +101,8 @@ class TrainerProgram:
             "seed": seed,
             "round": round_number,
         }
-        offered[SAMPLE_WEIGHT] = weighted
+        if SAMPLE_WEIGHT in takes:
+            offered[SAMPLE_WEIGHT] = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
         with blamed("train", self._train, self._files, TrainingFailed), seeded(seed):
             returned = self._train(*arguments, **{name: offered[name] for name in takes})
             trained, loss, steps = _parts_of(returned)
@@ -97,7 +114,7 @@ class TrainerProgram:
                     raise Misused('uses_sgd is set, but the number of steps is unknown: return weights, {"steps": ...}')
         return Outcome(weights, loss, steps, batches.stopped)
 
-    def evaluate(self, weights: Mapping[str, Float32], x: Array, y: Mapping[str, Array]) -> dict[str, float]:
+    def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
         """Call the user's `evaluate`, and return `loss` and the task's metrics. They may be NaN.
 
         Raises:
@@ -114,19 +131,22 @@ class TrainerProgram:
                 )
             return {name: _number("evaluate", name, returned[name]) for name in names}
 
-    def _arguments(
-        self, weights: Mapping[str, Float32], x: Array, y: Mapping[str, Array]
-    ) -> tuple[dict[str, Array], Array, Array]:
-        """Return weights, inputs and labels as copies, which the code may change."""
-        spec, (tensor,) = self.spec, self.spec.y
+    def _arguments(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> tuple[Any, ...]:
+        """Return copies of the weights, the inputs and the labels, which the code may change; with `read`, the weights and the data."""
+        spec = self.spec
         if {name: array.shape for name, array in weights.items()} != {one.name: one.shape for one in spec.weights}:
             raise DataInvalid(f"the weights are {sorted(weights)[:20]}: expected the names and shapes of task.json")
+        given = as_given({one.name: weights[one.name] for one in spec.weights}, self._trainer.dtypes)
+        if self._trainer.reads:
+            if not isinstance(x, OwnData) or not len(x):
+                raise DataInvalid(f"task {spec.task!r} reads its own data: expected examples from the trainer's read")
+            return given, x.given()
+        x, (tensor,) = as_array(x), spec.y
         labels = y.get(tensor.name)
         if not len(x) or x.shape[1:] != spec.x.shape or labels is None or labels.shape != (len(x), *tensor.shape):
             raise DataInvalid(f"x is {list(x.shape)}: expected examples {list(spec.x.shape)}, each with its label")
-        ordered = {one.name: weights[one.name] for one in spec.weights}
         kind = np.int64 if spec.kind == "classification" else np.float32
-        return as_given(ordered, self._trainer.dtypes), np.array(x, np.float32), np.array(labels, kind)
+        return given, np.array(x, np.float32), np.array(labels, kind)
 
 
 def _parts_of(returned: Any) -> tuple[Any, float | None, int]:

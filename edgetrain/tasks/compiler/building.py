@@ -17,9 +17,9 @@ from edgetrain.support.user_cache import cache_folder
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import OURS, models_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, entry_key, program_id_of, read_entry, write_entry
-from edgetrain.tasks.compiler.specs import INITIAL_SEED, task_spec
+from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.trainers import trainer_program
-from edgetrain.tasks.files.trainer_file import TRAINER, TrainerTask
+from edgetrain.tasks.files.trainer_file import TrainerTask
 from edgetrain.tasks.silence import quiet
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ def _program(task: Task, name: str, report: Progress, cache: Path | None) -> Bui
     """Build the task's Keras model. Return its program from `cache`, if that still equals the model, or else a new one."""
     if isinstance(task, TrainerTask):
         report(f"Clients get the code in {', '.join(sorted(task.code.files))}. Its hash is {task.code.sha256}.")
-        return _of_trainer(task)
+        return trainer_program(task, INITIAL_SEED)
     task = task.with_model(name)
     if cache is None:
         report("importing TensorFlow")
@@ -70,10 +70,6 @@ def _program(task: Task, name: str, report: Progress, cache: Path | None) -> Bui
         if built is None:
             built = _converted(model, report)
         return replace(built, key=key, ids=ids_of(model.model))
-
-
-def _of_trainer(task: TrainerTask) -> BuiltProgram:
-    return trainer_program(task, task_spec(task, TRAINER, ()), INITIAL_SEED)
 
 
 def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
@@ -177,7 +173,7 @@ def described(task: Task, model: str | None = None) -> tuple[Task, TaskSpec | No
         TaskInvalid, LayerNotSupported: see `build_program`.
     """
     if isinstance(task, TrainerTask):
-        return task, _of_trainer(task).spec
+        return task, trainer_program(task, INITIAL_SEED).spec
     if is_built_in(task) or find_spec("keras") is None:
         built = built_before(task, model)
         return task, None if built is None else built.spec

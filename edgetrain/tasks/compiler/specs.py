@@ -4,6 +4,7 @@ import sys
 from typing import Any, Final
 
 from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
+from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.kinds import loss_named
@@ -12,7 +13,9 @@ from edgetrain.tasks.kinds import loss_named
 INITIAL_SEED: Final = 7
 
 
-def task_spec(task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss: Any = None) -> TaskSpec:
+def task_spec(
+    task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss: Any = None, trainer: TrainerSpec | None = None
+) -> TaskSpec:
     """Return the `task.json` of one of the task's models.
 
     The model's `loss` may differ from the task's (`edgetrain.tasks.compiler.losses.loss_for`).
@@ -36,6 +39,7 @@ def task_spec(task: Task, model: str, weight_specs: tuple[TensorSpec, ...], loss
         training_defaults=task.training_defaults,
         weighted=task.weighted is True or class_weight is not None,
         class_weight=class_weight,
+        trainer=trainer,
     )
 
 

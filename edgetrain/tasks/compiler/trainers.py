@@ -3,17 +3,18 @@
 import numpy as np
 
 from edgetrain import keys
-from edgetrain.contracts import TaskSpec, TensorSpec
+from edgetrain.contracts import TensorSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated import weights
 from edgetrain.runtime.trainers.arrays import as_float32, is_statistic
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, program_id_of
-from edgetrain.tasks.files.trainer_file import TrainerTask
+from edgetrain.tasks.compiler.specs import task_spec
+from edgetrain.tasks.files.trainer_file import TRAINER, TrainerTask
 
 
-def trainer_program(task: TrainerTask, described: TaskSpec, seed: int) -> BuiltProgram:
-    """Return the program with the initial weights of this seed. `described` is its `task.json` without weights.
+def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
+    """Return the program with the initial weights of this seed.
 
     Raises:
         TaskInvalid: `initial_weights` fails, or its weights cannot be trained.
@@ -30,15 +31,16 @@ def trainer_program(task: TrainerTask, described: TaskSpec, seed: int) -> BuiltP
     if len(statistics) == len(given):
         raise TaskInvalid(f"{file}: initial_weights returns only whole numbers or statistics: expected floats to learn")
     dtypes = {name: array.dtype.name for name, array in given.items() if array.dtype != np.float32}
-    spec = described.model_copy(
-        update={
-            "weights": tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items()),
-            "statistics": statistics,
-            "trainer": TrainerSpec(
-                file=file, code=task.code.sha256, takes=task.takes, uses_sgd=task.uses_sgd, dtypes=dtypes
-            ),
-        }
+    trainer = TrainerSpec(
+        file=file,
+        code=task.code.sha256,
+        takes=task.takes,
+        uses_sgd=task.uses_sgd,
+        dtypes=dtypes,
+        reads=task.reads_own_data,
     )
+    tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items())
+    spec = task_spec(task, TRAINER, tensors, trainer=trainer).model_copy(update={"statistics": statistics})
     files = {
         keys.TRAINER_FILE: task.code.archive(),
         keys.WEIGHTS_FILE: weights.encode(first),

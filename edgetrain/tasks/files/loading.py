@@ -202,7 +202,7 @@ def _checked(kind: type[Task], where: str) -> Task:
         value = getattr(kind, name)
         if name == "labels" and isinstance(value, list):
             value = kind.labels = tuple(value)
-        if not good(value):
+        if not good(value) and not (kind.reads_own_data and name == "labels" and value == ()):
             raise TaskInvalid(f"{where}: {name}{of_class(kind)} is {value!r}: expected {expected}")
     twice = next((label for label in kind.labels if kind.labels.count(label) > 1), None)
     if twice is not None:

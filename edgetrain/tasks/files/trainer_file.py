@@ -12,13 +12,16 @@ from pydantic import ValidationError
 
 from edgetrain.checks.sentences import sentence_of
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TensorSpec
-from edgetrain.contracts.trainers import unread
-from edgetrain.errors import TaskInvalid, TaskNotFound
+from edgetrain.contracts.tasks import NO_INPUT
+from edgetrain.contracts.trainers import unread, without_arrays
+from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.runtime.trainers.arrays import Array, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.parameters import FIRST, defaults_of, parameters_of
+from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
+from edgetrain.runtime.trainers.reading import read_parameters
 from edgetrain.tables import Columns
+from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
@@ -29,10 +32,12 @@ TAKEN: Final = (
     *("name", "title", "labels", "kind", "metrics", "preprocessing"),
     *("x_range", "label_column", "run_defaults", "task_origin"),
 )
+#: Variables that describe examples in arrays.
+OF_ARRAYS: Final = ("example_shape", "x_range", "label_column")
 
 
 class TrainerTask(ShortTask):
-    """A task derived from a file's three functions and its optional `load`."""
+    """A task derived from a file's three functions and its optional `load` or `read`."""
 
     is_trainer = True
     code: ClassVar[Code]
@@ -48,6 +53,16 @@ class TrainerTask(ShortTask):
     def models(self) -> Mapping[str, Callable[[], Any]]:
         """Return the only model, whose builder returns weights."""
         return {TRAINER: type(self)._build}
+
+    def load(self) -> Examples:
+        """Return the result of the file's `load`.
+
+        Raises:
+            UsageError: the file has none, or reads its clients' folders.
+        """
+        if self.reads_own_data:
+            raise UsageError(without_arrays(self.name, "it has no examples to divide among clients"))
+        return super().load()
 
     def initial_weights(self, seed: int) -> dict[str, Array]:
         """Call the file's function with seeded generators.
@@ -90,15 +105,18 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} (docs/own_trainer.md), or a Keras `model`"
         )
+    reads = _has_read(module)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         _check_call(module, "initial_weights", ())
-        _check_call(module, "evaluate", FIRST)
-        parameters = parameters_of("train", module.train)
+        if reads:
+            read_parameters(module.read)
+        _check_call(module, "evaluate", WITH_READ if reads else FIRST)
+        parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST)
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
     name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
     if kind == "detection":
         raise TaskInvalid(f"{path}: kind is 'detection': expected classification, multilabel or regression")
-    labels = settings.get("labels", (NUMBER,) if kind == "regression" else None)
+    labels = settings.get("labels", (NUMBER,) if kind == "regression" else () if reads else None)
     if labels is None:
         raise TaskInvalid(f'{path} has no labels: expected the names of the classes, such as labels = ["no", "yes"]')
     statistics, uses_sgd = defined.get("statistics"), defined.get("uses_sgd", False)
@@ -114,7 +132,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "title": re.sub(r"[-_]+", " ", str(name)).strip().capitalize(),
         "preprocessing": {},
         **settings,
-        **_example(defined, path),
+        **(_without_example(module, parameters, path) if reads else _example(defined, path)),
         "name": name,
         "kind": kind,
         "labels": tuple(map(str, labels)) if isinstance(labels, range) else labels,
@@ -133,13 +151,40 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     return type(path.stem, (TrainerTask,), attributes)
 
 
+def _has_read(module: ModuleType) -> bool:
+    """Return whether a file reads its clients' folders. One that takes arrays may use the name `read` for something else."""
+    has_shape = "example_shape" in vars(module) or columns_of(module) is not None
+    return callable(vars(module).get("read")) and not (has_shape and _accepts(module.evaluate, FIRST))
+
+
+def _accepts(function: Callable[..., Any], arguments: tuple[str, ...]) -> bool:
+    try:
+        inspect.signature(function).bind(*arguments)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
 def _check_call(module: ModuleType, name: str, arguments: tuple[str, ...]) -> None:
     function = getattr(module, name)
-    signature = inspect.signature(function)
-    try:
-        signature.bind(*arguments)
-    except TypeError as error:
-        raise Misused(f"{name} takes {signature}: expected {name}({', '.join(arguments)})", function) from error
+    if not _accepts(function, arguments):
+        why = ", because the file has `read`" if arguments == WITH_READ else ""
+        if arguments == FIRST and _accepts(function, WITH_READ):
+            why = ", or a function read(folder) that returns the data"
+        raise Misused(
+            f"{name} takes {inspect.signature(function)}: expected {name}({', '.join(arguments)}){why}", function
+        )
+
+
+def _without_example(module: ModuleType, parameters: Mapping[str, inspect.Parameter], path: Path) -> dict[str, Any]:
+    """Return the attributes of a task with `read`, whose examples Edgetrain does not see."""
+    if given := [name for name in OF_ARRAYS if name in vars(module)] + (["columns"] if columns_of(module) else []):
+        raise TaskInvalid(
+            f"{path}: {given[0]} has no effect, because the file has `read`: remove it, or rename it if your code uses it"
+        )
+    if SAMPLE_WEIGHT in parameters:
+        raise TaskInvalid(f"{path}: train takes {SAMPLE_WEIGHT}: expected the weights in what `read` returns")
+    return {"reads_own_data": True, "x": NO_INPUT, "y": (), "metrics": vars(module).get("metrics", ())}
 
 
 def _example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
@@ -150,7 +195,7 @@ def _example(defined: Mapping[str, Any], path: Path) -> dict[str, Any]:
     if not isinstance(shape, tuple | list) or not all(isinstance(size, Integral) and int(size) > 0 for size in shape):
         raise TaskInvalid(
             f"{path}: example_shape is {'missing' if shape is None else repr(shape)}: expected the shape of one example, such as "
-            "example_shape = (28, 28) or (13,)"
+            "example_shape = (28, 28) or (13,); or a function read(folder)"
         )
     return {"x": TensorSpec(name="x", shape=tuple(map(int, shape))), **table}
 

@@ -1,0 +1,70 @@
+"""Read a client's folder with its trainer's own `read`, and hold out its test set (docs/trainer_data.md)."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from edgetrain.datasets.one_client import ClientExamples
+from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, Split
+from edgetrain.datasets.train_test_split import HoldOut, contents_of, own_test_set
+from edgetrain.errors import DataFileInvalid, UsageError
+from edgetrain.runtime.own_data import OwnData, Reader
+from edgetrain.runtime.programs import SelfTrainingProgram
+from edgetrain.text.folders import METADATA, folders_in, shown_in
+from edgetrain.text.option_words import option
+
+NOTHING: Final = OwnData((), 0)
+FOR_METRICS: Final = "give read the parameter `split`, or the folder only the subfolders train and test"
+
+
+def read_own(
+    program: SelfTrainingProgram, folder: Path, reader: Reader, hold_out: HoldOut, *, has_share: bool = False
+) -> ClientExamples:
+    """Return a client's examples as `OwnData`, with empty labels. This runs the trainer's code, and touches none of the items.
+
+    The test set is what `read` returns for its parameter `split`, or else for a subfolder such as `test`. Otherwise `hold_out` chooses
+    items by their numbers, if the object is indexed by number. `has_share` says that a user has chosen its share or its way.
+
+    Raises:
+        DataFileInvalid: `read` fails, or returns no examples. The message may quote the files, so it is only for the owner.
+        UsageError: `hold_out` was chosen, and cannot be applied.
+    """
+    if not folder.is_dir():
+        raise DataFileInvalid(f"{folder} is not a folder: expected the one that the trainer's read gets")
+    places, notes = ((folder, folder), []) if program.reads_splits else _split_folders(folder)
+    if places is not None and has_share:
+        raise own_test_set()
+    place = folder if places is None else places[0]
+    training = program.read(place, "train", reader)
+    if not len(training):
+        raise DataFileInvalid(f"the trainer's read returns no examples for {place}: expected at least one to train on")
+    kind = type(training.whole).__name__
+    if hasattr(type(training.whole), "multiprocessing_context"):
+        notes.append(f"read returns a {kind}, so its batches count as examples: return its dataset to count those")
+    test = NOTHING if places is None else program.read(places[1], "test", reader)
+    if test.whole is training.whole:
+        raise DataFileInvalid("the trainer's read returns the same object to train and to test on: expected two")
+    examples = ClientExamples(training, {}, test, {}, tuple(notes))
+    if places is not None:
+        return examples
+    if not training.is_divisible:
+        why = f"read returns a {kind}, which is not indexed by number"
+        if has_share and hold_out.share:
+            raise UsageError(f"{option('test_share')} cannot be used, because {why}: leave it out, and {FOR_METRICS}")
+        return replace(examples, notes=(*notes, f"Nothing is measured, because {why}: {FOR_METRICS}"))
+    held = hold_out.among(reader.name, len(training), contents_of(training))
+    return examples.divided(held) if held.any() and not held.all() else examples
+
+
+def _split_folders(folder: Path) -> tuple[tuple[Path, Path] | None, list[str]]:
+    """Return the subfolders to train and to test on, if the folder has nothing but its splits, and notes for the owner."""
+    folders = [one for one in folders_in(folder) if one.name not in METADATA]
+    named = {SPLIT_NAMES[one.name.lower()]: one for one in folders if one.name.lower() in SPLIT_NAMES}
+    if Split.TRAINING not in named or len(named) == 1:
+        return None, []
+    if others := sorted({*folders, *shown_in(folder)} - {*named.values()}):
+        return None, [f"The subfolders of {folder} are not taken as splits, because it also has {others[0].name}"]
+    if Split.TEST not in named:
+        return (named[Split.TRAINING], named[Split.VALIDATION]), [NO_TEST]
+    unused = [f"{named[Split.VALIDATION]} is neither trained nor tested on"] if Split.VALIDATION in named else []
+    return (named[Split.TRAINING], named[Split.TEST]), unused

@@ -1,0 +1,101 @@
+"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/trainer_data.md). We never look into it."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from numbers import Integral
+from typing import Any, NamedTuple, Self, TypeAlias
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.errors import DataInvalid
+
+Numbers = npt.NDArray[np.int64]
+
+
+class Reader(NamedTuple):
+    """The client for which `read` is called. Only a simulation knows its `number`, from 0, `among` how many."""
+
+    name: str
+    number: int | None = None
+    among: int | None = None
+
+
+@dataclass(frozen=True, eq=False)
+class OwnData:
+    """A user's object of `count` items, or the items with these `numbers`. It is sized and indexed like `x`, and its `y` is empty."""
+
+    whole: Any
+    count: int
+    numbers: Numbers | None = None
+
+    def __len__(self) -> int:
+        return self.count if self.numbers is None else len(self.numbers)
+
+    def __getitem__(self, rows: slice | npt.NDArray[Any]) -> Self:
+        """Return some of the items, without touching any. The object has to be divisible."""
+        return replace(self, numbers=(np.arange(self.count) if self.numbers is None else self.numbers)[rows])
+
+    @property
+    def is_divisible(self) -> bool:
+        """Return whether the object is indexed by number. PyTorch's `IterableDataset` only inherits a method that raises."""
+        kind = type(self.whole)
+        is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
+        return hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
+
+    def given(self) -> Any:
+        """Return what the trainer's functions get. A list is a new one each time, because code often shuffles it in place."""
+        whole, numbers = self.whole, self.numbers
+        if numbers is None:
+            return whole.copy() if type(whole) is list else whole
+        if type(whole) in (list, tuple):
+            return [whole[number] for number in numbers.tolist()]
+        if type(whole) is np.ndarray:  # not a memory map, which this would load
+            return whole[numbers]
+        return whole.iloc[numbers] if hasattr(type(whole), "iloc") else Subset(whole, numbers)
+
+
+#: A client's inputs: an array with a row for each example, or a trainer's own object.
+Inputs: TypeAlias = npt.NDArray[Any] | OwnData
+
+
+def as_array(x: Inputs) -> npt.NDArray[Any]:
+    """Return the inputs for a program that takes arrays.
+
+    Raises:
+        DataInvalid: they are a trainer's own object.
+    """
+    if isinstance(x, OwnData):
+        raise DataInvalid("the examples are what a trainer's read has returned: expected arrays for this task")
+    return x
+
+
+class Subset:
+    """The items of `dataset` with these `indices`, each fetched when it is asked for, as by PyTorch's class of this name."""
+
+    def __init__(self, dataset: Any, indices: Numbers) -> None:
+        self._dataset, self._indices = dataset, indices
+
+    def __len__(self) -> int:
+        return len(self._indices)
+
+    def __getitem__(self, index: Any) -> Any:
+        first, *others = index if isinstance(index, tuple) else (index,)
+        if isinstance(first, str):
+            raise TypeError(_only_items(f"the column {first!r}"))
+        chosen = self._indices[first if isinstance(first, Integral | slice) else np.asarray(first)].tolist()
+        return self._dataset[(chosen, *others) if others else chosen]
+
+    def __iter__(self) -> Iterator[Any]:
+        return (self._dataset[int(number)] for number in self._indices)
+
+    def __getattr__(self, name: str) -> Any:
+        raise AttributeError(_only_items(f"the attribute {name!r}"))
+
+
+def _only_items(wanted: str) -> str:
+    return (
+        f"data is a part of what read has returned, with len(data) and data[number], but without {wanted}. To get your object whole, "
+        "give read the parameter `split`, or the folder the subfolders train and test; a run with a lower --max-device-examples than "
+        "len(data) also takes a part"
+    )
