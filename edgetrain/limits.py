@@ -245,6 +245,7 @@ AUXILIARY_NUMBERS: Final = 2**22  # in a strategy's auxiliary tensor that has a 
 RUNS_WITH_STATE: Final = 50  # for which a device's row has its last counted update
 PERSONAL_EVALUATIONS: Final = 50  # clients that measure their own models, unless the run has evaluation_clients
 DEFAULT_MAX_ABS_DELTA: Final = 8.0
+MAX_ABS_DELTA: Final = 2.0**20
 DEFAULT_MAX_EXAMPLES: Final = 2**20
 
 # Devices and browsers in a run (docs/clients.md).

@@ -270,6 +270,13 @@ class OtherRunOptions(TypedDict, total=False):
     max_concurrency: Annotated[
         int | None, Option(ROUNDS, "Maximum number of Lambda functions that train at the same time.", "10")
     ]
+    max_abs_delta: Annotated[
+        float | None,
+        Option(ROUNDS, "Largest change of a weight that an update may have, a power of two. Others are refused.", "8"),
+    ]
+    max_update_norm: Annotated[
+        float | None, Option(ROUNDS, "Largest Euclidean norm of an update. Longer ones are refused.", "no limit")
+    ]
     # The other fields of the input. Commands take them with --input.
     client: Mapping[str, Any] | None
     privacy: Mapping[str, Any] | None
@@ -279,9 +286,7 @@ class OtherRunOptions(TypedDict, total=False):
     device_goal: int | None
     over_select: float | None
     updates_per_tile: int | None
-    max_abs_delta: float | None
     max_examples: int | None
-    max_update_norm: float | None
     max_device_examples: int | None
     rounds_per_execution: int | None
 

@@ -326,7 +326,7 @@ class RunInput(Contract):
     run_id: Identifier | None = None
     max_concurrency: int = Field(default=limits.DEFAULT_MAX_CONCURRENCY, ge=1, le=limits.MAX_CONCURRENCY)
     updates_per_tile: int = Field(default=64, ge=1, le=limits.MAX_COHORT)
-    max_abs_delta: float = Field(default=limits.DEFAULT_MAX_ABS_DELTA, gt=0, le=2.0**20)
+    max_abs_delta: float = Field(default=limits.DEFAULT_MAX_ABS_DELTA, gt=0, le=limits.MAX_ABS_DELTA)
     max_examples: int = Field(default=limits.DEFAULT_MAX_EXAMPLES, ge=1, le=2**20)
     max_update_norm: float | None = Field(default=None, gt=0, le=1e9)
     max_device_examples: int = Field(default=limits.DEFAULT_DEVICE_EXAMPLES, ge=1, le=2**20)

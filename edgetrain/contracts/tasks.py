@@ -362,6 +362,12 @@ class TaskSpec(Contract):
         return keys.PROGRAM_FILE if self.trainer is None else keys.TRAINER_FILE
 
     @property
+    def rate_advice(self) -> str:
+        """Return the end of a message about numbers that have grown too large; empty for a trainer without a learning rate."""
+        has_rate = self.trainer is None or "learning_rate" in self.trainer.takes
+        return " (a smaller learning rate may help)" if has_rate else ""
+
+    @property
     def own_metrics(self) -> tuple[str, ...]:
         """Return those of `metrics` that are functions of the task."""
         return tuple(name for name in self.metrics if SHORT_METRICS.get(name, name) not in METRICS)

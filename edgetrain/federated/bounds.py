@@ -1,20 +1,19 @@
 """Limits of an update: finite numbers in a range, and a norm that is not too large. Nothing is ever clipped."""
 
 from collections.abc import Collection, Iterable
-from math import sqrt
+from math import ceil, log2, sqrt
 from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.contracts import AUXILIARY, NormStatistics, NumberFormat, TaskSpec
 from edgetrain.errors import UpdateNormExceeded, UpdateNotFinite, UpdateOutOfBounds
 from edgetrain.federated.sums.large_numbers import LARGEST_WHOLE, unit_of
 
 #: Parameters processed at once: enough to amortise the calls, while their float64 block stays in a core's second-level cache.
 BLOCK: Final = 1 << 16
-
-HINT: Final = " (a smaller learning rate may help)"
 
 Float32 = npt.NDArray[np.float32]
 
@@ -47,8 +46,10 @@ def check_kept(name: str, part: Float32, *, client: str = "") -> None:
         )
 
 
-def check_values(name: str, part: Float32, bound: float, *, client: str = "") -> None:
-    """Check that every element of `part` is finite and in [-bound, bound].
+def check_values(
+    name: str, part: Float32, bound: float, *, is_statistic: bool = False, client: str = "", advice: str = ""
+) -> None:
+    """Check that every element of `part` is finite and in [-bound, bound], which is from `bound_of`. `advice` ends a message.
 
     Raises:
         UpdateNotFinite, UpdateOutOfBounds: the message contains `name`.
@@ -56,19 +57,34 @@ def check_values(name: str, part: Float32, bound: float, *, client: str = "") ->
     if within(part, bound):
         return
     if not np.isfinite(part).all():
-        raise UpdateNotFinite(f"{name} has NaN or an infinite value{HINT}", client=client)
+        raise UpdateNotFinite(f"{name} has NaN or an infinite value{advice}", client=client)
     furthest = part.flat[np.abs(part).argmax()]
-    raise UpdateOutOfBounds(f"{name} has the value {furthest!s}: expected |delta| <= {bound}{HINT}", client=client)
+    needed = 2.0 ** ceil(log2(abs(float(furthest))))
+    if is_statistic:
+        limit = "the room for a statistic; scale the data down, or give a larger max_abs_delta (--max-abs-delta)"
+    elif needed <= limits.MAX_ABS_DELTA:
+        limit = f"the run's max_abs_delta; --max-abs-delta {needed:.15g} would allow this value"
+    else:
+        limit = (
+            f"the run's max_abs_delta; --max-abs-delta goes only to {limits.MAX_ABS_DELTA:.0f}, so scale the data down"
+        )
+    raise UpdateOutOfBounds(
+        f"{name} has the value {furthest!s}: expected |delta| <= {bound}, {limit}{advice}", client=client
+    )
 
 
-def check_norm(norm: float, bound: float | None, *, client: str = "") -> None:
+def check_norm(norm: float, bound: float | None, *, client: str = "", advice: str = "") -> None:
     """Check that `norm` is at most `bound`. Without a bound, every norm is valid.
 
     Raises:
         UpdateNormExceeded: the norm is larger.
     """
     if bound is not None and not norm <= bound:
-        raise UpdateNormExceeded(f"the update's norm is {norm:.6g}: expected at most {bound:.6g}", client=client)
+        raise UpdateNormExceeded(
+            f"the update's norm is {norm:.6g}: expected at most {bound:.6g}, the run's max_update_norm (--max-update-norm), or a "
+            f"private run's clip norm{advice}",
+            client=client,
+        )
 
 
 def norm_of(parts: Iterable[Float32]) -> float:

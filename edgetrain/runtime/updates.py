@@ -12,7 +12,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import AUXILIARY, ClientSettings, RoundTerms, TaskSpec
 from edgetrain.errors import DataInvalid, TrainingFailed, UpdateLate, UpdateNotFinite
-from edgetrain.federated.bounds import bound_of, check_norm, check_values, kept_by_clients, norm_of
+from edgetrain.federated.bounds import bound_of, check_norm, check_values, kept_by_clients, norm_of, within
 from edgetrain.federated.privacy.private_sums import protect
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.formats import update_format_of
@@ -143,7 +143,7 @@ def _encoded(
         delta[name] = np.zeros_like(delta[name])
     if terms.privacy is not None:
         for name, part in delta.items():  # an infinite update cannot be clipped, and would look finite after the noise
-            check_values(name, part, LARGEST, client=client)
+            check_values(name, part, LARGEST, client=client, advice=spec.rate_advice)
         seed = secrets.token_bytes(32)  # of noise that nobody else may know
         delta = protect(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
         loss = None
@@ -166,10 +166,12 @@ def _check_auxiliary(spec: TaskSpec, terms: RoundTerms, base: Tensors) -> None:
 
 def _check_bounds(spec: TaskSpec, terms: RoundTerms, client: str, delta: Tensors, examples: int) -> None:
     """Check the bounds that the aggregator checks again, so that a client notices first."""
-    statistics = spec.exchanged(terms.settings).statistics
-    for name, part in delta.items():
-        bound = bound_of(name, statistics, terms.number_format, examples)
-        check_values(name, part, bound, client=client)
+    statistics, advice = spec.exchanged(terms.settings).statistics, spec.rate_advice
+    bounds = {name: bound_of(name, statistics, terms.number_format, examples) for name in delta}
+    if beyond := [name for name, part in delta.items() if not within(part, bounds[name])]:
+        # The worst one, so that the limit which the message proposes suffices for all.
+        name = beyond[int(np.argmax([float(np.abs(delta[name]).max()) / bounds[name] for name in beyond]))]
+        check_values(name, delta[name], bounds[name], is_statistic=name in statistics, client=client, advice=advice)
     if terms.max_update_norm is not None:
         norm = norm_of(delta[tensor.name] for tensor in spec.weights)
-        check_norm(norm, terms.max_update_norm, client=client)
+        check_norm(norm, terms.max_update_norm, client=client, advice=advice)

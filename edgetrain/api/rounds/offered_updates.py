@@ -98,11 +98,13 @@ def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
     most = update_format_of(opened).max_size(opened.weights.size)
     if offer.size > most:
         raise RequestRefused(
-            f"the update has {offer.size} bytes: expected at most {most} for this model", code="update_too_large"
+            f"the update has {offer.size} bytes: expected at most {most} for this model; no option raises that, so send only the "
+            "model's tensors, in the ticket's update_format",
+            code="update_too_large",
         )
     if offer.num_examples > opened.max_examples:
         raise RequestRefused(
-            f"num_examples is {offer.num_examples}: expected 1 to {opened.max_examples}",
+            f"num_examples is {offer.num_examples}: expected 1 to {opened.max_examples}, the run's max_device_examples",
             code=code_of_update(UpdateOutOfBounds.__name__),
         )
 

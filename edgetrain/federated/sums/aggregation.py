@@ -203,7 +203,7 @@ class _Opened:
                     if name in rules.kept:
                         check_kept(name, part, client=self.update.client)
                     bound = bound_of(name, rules.statistics, rules.number_format, self.update.num_examples)
-                    check_values(name, part, bound, client=self.update.client)
+                    check_values(name, part, bound, is_statistic=name in rules.statistics, client=self.update.client)
                     yield part
 
 
@@ -242,7 +242,7 @@ def open_updates(
         try:
             if not 1 <= update.num_examples <= number_format.max_examples:
                 raise UpdateOutOfBounds(
-                    f"num_examples is {update.num_examples}: expected 1 to {number_format.max_examples}",
+                    f"num_examples is {update.num_examples}: expected 1 to {number_format.max_examples}, the run's max_examples",
                     client=update.client,
                 )
             return look(update)

@@ -54,7 +54,7 @@ def evaluate(
     """
     if isinstance(program, SelfTrainingProgram):
         own = program.evaluate(weights, x, y)
-        _check_loss(own["loss"], len(x))
+        _check_loss(program.spec, own["loss"], len(x))
         return {name: value for name, value in own.items() if math.isfinite(value)}
     found = tested(program, weights, x, y)
     if found is None:
@@ -82,13 +82,13 @@ def tested(
     loss = _loss_of(program.spec, *((answers, labels) if counted is None else (answers[counted], labels[counted])))
     if loss is None:
         loss = program.loss(weights, x, {tensor.name: labels})
-    _check_loss(loss, len(x))
+    _check_loss(program.spec, loss, len(x))
     return Tested(labels, answers, counted, loss)
 
 
-def _check_loss(loss: float, examples: int) -> None:
+def _check_loss(spec: TaskSpec, loss: float, examples: int) -> None:
     if not math.isfinite(loss):
-        raise ModelDiverged(f"the loss over {examples} examples is {loss}: a smaller learning rate may help")
+        raise ModelDiverged(f"the loss over {examples} examples is {loss}: expected a number{spec.rate_advice}")
 
 
 def scores_of(

@@ -105,7 +105,7 @@ class TrainerProgram:
             offered[SAMPLE_WEIGHT] = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
         with blamed("train", self._train, self._files, TrainingFailed), seeded(seed):
             returned = self._train(*arguments, **{name: offered[name] for name in takes})
-            trained, loss, steps = _parts_of(returned)
+            trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
             if not batches.stopped:
@@ -149,7 +149,7 @@ class TrainerProgram:
         return given, np.array(x, np.float32), np.array(labels, kind)
 
 
-def _parts_of(returned: Any) -> tuple[Any, float | None, int]:
+def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:
     """Return the weights, the loss and the steps (0: unknown) of what `train` has returned."""
     if not isinstance(returned, tuple):
         return returned, None, 0
@@ -159,7 +159,7 @@ def _parts_of(returned: Any) -> tuple[Any, float | None, int]:
         raise Misused(f'train returns {shown}: expected weights, or weights, {{"loss": ..., "steps": ...}}')
     loss, steps = _number("train", "loss", report["loss"]) if "loss" in report else None, report.get("steps")
     if loss is not None and not math.isfinite(loss):
-        raise Misused(f"train returns the loss {loss}: expected a number (a smaller learning rate may help)")
+        raise Misused(f"train returns the loss {loss}: expected a number{advice}")
     if steps is not None and (not isinstance(steps, Integral) or int(steps) < 1):
         raise Misused(f"train returns {steps!r} steps: expected a whole number from 1")
     return returned[0], loss, int(steps or 0)

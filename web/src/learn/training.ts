@@ -130,13 +130,13 @@ export async function runJob(job: Job, onStep: (step: Step) => void): Promise<Tr
 function checkBounds(
   excessive: SentTensor | undefined,
   norm: number,
-  { max_update_norm: maxUpdateNorm }: Ticket,
+  { max_update_norm: maxUpdateNorm, number_format: format }: Ticket,
 ): void {
   if (excessive !== undefined) {
-    throw new UpdateTooLarge(`${excessive.name} changed by ${excessive.most}: expected less`);
+    throw new UpdateTooLarge(`${excessive.name} changed by ${excessive.most}, and the run's max_abs_delta is ${format.max_abs_delta} (--max-abs-delta)`);
   }
   if (maxUpdateNorm !== null && !(norm <= maxUpdateNorm)) {
-    throw new UpdateTooLarge(`the update's norm is ${norm}: expected at most ${maxUpdateNorm}`);
+    throw new UpdateTooLarge(`the update's norm is ${norm}: expected at most ${maxUpdateNorm}, the run's max_update_norm (--max-update-norm)`);
   }
 }
 
