@@ -23,6 +23,7 @@ if TYPE_CHECKING:
         PromoteDocument,
         VerifyDocument,
     )
+    from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.session import Session
     from edgetrain.stores.fleet.rollouts import Rollouts
@@ -62,6 +63,9 @@ class Models:
         The formats `keras` and `onnx` add `model.keras` or `model.onnx`, for which the task has to be known here. With `client`, the
         files have this client's own weights of a personalised run, and the default folder is `models/TASK/VERSION-CLIENT`.
 
+        A version with its own trainer also gets `state_dict.safetensors`. If `task` is the trainer's file, its `export` writes the
+        subfolder `export`.
+
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
         It is calibrated on the task's training pictures, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
@@ -94,7 +98,11 @@ class Models:
             from edgetrain.sdk.runs.personal_models import download_own_model
 
             files = download_own_model(self._session.federation, manifest, client, place)
-        if format == "onnx" or (
+        if (exporter := self._exporter(task, manifest)) is not None:
+            from edgetrain.federated.weights import views
+
+            exporter.save(views((place / keys.WEIGHTS_FILE).read_bytes()), place)
+        elif format == "onnx" or (
             format == "keras" and (client is not None or not (place / "model.keras").is_file())
         ):  # a training job publishes it
             self._export(task, place / f"model.{format}")
@@ -199,6 +207,12 @@ class Models:
         if version is not None and (not isinstance(version, int) or version < 1):
             raise UsageError(f"version is {version!r}: expected a whole number from 1, such as version=2")
         return find_model(self._session.federation, self._session.name_of(task), version)
+
+    def _exporter(self, task: str | Path, manifest: "Manifest") -> "Exporter | None":
+        from edgetrain.sdk.models.exports import exporter_of
+        from edgetrain.sdk.session import typed_task
+
+        return exporter_of(self._session, manifest, typed_task(task))
 
     def _detr_files(self) -> dict[str, bytes]:
         from edgetrain.sdk.models.converted_detr import detr_files

@@ -98,7 +98,8 @@ class Run:
     def _result(self) -> "Result":
         from edgetrain.contracts import TaskSpec
         from edgetrain.federated.weights import decode
-        from edgetrain.sdk.models.registry import version_file
+        from edgetrain.sdk.models.exports import exporter_of
+        from edgetrain.sdk.models.registry import find_model, version_file
         from edgetrain.sdk.runs.personal_models import own_models
         from edgetrain.sdk.runs.reports import write_page
         from edgetrain.sdk.runs.results import Result
@@ -109,6 +110,10 @@ class Run:
             federation.models, keys.program_file(run.model.task, run.program_id, keys.SPEC_FILE), TaskSpec
         )
         weights = decode(read_verified(federation.models, str(run.model.key), str(run.model.sha256)))
+        exporter = None
+        if spec.trainer is not None:
+            manifest = find_model(federation, run.model.task, run.model.version)
+            exporter = exporter_of(self._session, manifest, self._task or run.model.task)
         return Result(
             run,
             weights,
@@ -118,6 +123,7 @@ class Run:
             version_file(federation.models, run.model.task, run.model.version or 0, keys.MODEL_FILE),
             cache(lambda: own_models(federation, run.run_id, len(run.rounds))),
             version_file(federation.models, run.model.task, run.model.version or 0, keys.DETECTOR_FILE),
+            exporter,
         )
 
 

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from edgetrain.sdk.argument_types import RowsLike
+    from edgetrain.sdk.models.exports import Exporter
     from edgetrain.sdk.models.predictions import Predictions
     from edgetrain.sdk.runs.personal_models import PersonalModels
 
@@ -48,8 +49,9 @@ class Result:
         frozen: bytes | None,
         own_models: "Callable[[], PersonalModels]",
         detector: bytes | None = None,
+        exporter: "Exporter | None" = None,
     ) -> None:
-        self._detector = detector
+        self._detector, self._exporter = detector, exporter
         self.run, self.weights, self._own_models = run, weights, own_models
         self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
 
@@ -89,7 +91,7 @@ class Result:
         return self._report()
 
     def for_client(self, client: str) -> "Result":
-        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model` and `predict`.
+        """Return the result of a personalised run with a client's own model, for `weights`, `keras_model`, `export` and `predict`.
 
         Raises:
             UsageError: The run is not personalised, or has no such client.
@@ -121,6 +123,30 @@ class Result:
             from edgetrain.tasks.keras_files import keras_model
 
             return keras_model(task, self._spec, self.weights, self._frozen)
+
+    def state_dict(self) -> dict[str, npt.NDArray[Any]]:
+        """Return the weights of a task with its own trainer as its functions get them: all of them, in their own types.
+
+        Raises:
+            UsageError: The task has a Keras model.
+        """
+        return self._of_trainer().state_dict(self.weights)
+
+    def export(self, folder: str | Path) -> None:
+        """Write a trainer's `state_dict.safetensors` into a folder, and let its `export` write the subfolder `export`.
+
+        Raises:
+            UsageError: The task has a Keras model.
+            TaskInvalid: Its `export` fails.
+        """
+        self._of_trainer().save(self.weights, from_home(folder))
+
+    def _of_trainer(self) -> "Exporter":
+        if self._exporter is None:
+            raise UsageError(
+                f"task {self._spec.task} has a Keras model, and no trainer: use `keras_model()` or `weights`"
+            )
+        return self._exporter
 
     def predict(self, rows: "RowsLike") -> "Predictions":
         """Apply the final model to raw rows, arrays or pictures, as `edgetrain.predict` does."""

@@ -27,6 +27,7 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
 from edgetrain.sdk.data.importing import build_for, import_task
+from edgetrain.sdk.models.exports import Exporter
 from edgetrain.sdk.models.registry import version_file
 from edgetrain.sdk.reporter import Notes, Reporter, note_verdict, reporter_of
 from edgetrain.sdk.runs.documents import RoundDocument
@@ -89,7 +90,8 @@ def simulate(
         model: One of the task's models. Default: the first; for `detection`, the one that suits the pictures.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
-        folder: A new or empty folder for all records, updates and models, `history.csv` and `report.html`. Default: nothing is kept.
+        folder: A new or empty folder for all records, updates and models, `history.csv` and `report.html`, and a trainer's
+            `state_dict.safetensors` and `export`. Default: nothing is kept.
         processes: The number of processes that train clients. Default: one for each processor.
         on_round: Called with each finished round.
         progress: Whether notes and a progress bar are shown on standard error.
@@ -168,7 +170,8 @@ def simulate(
         own = own_models(federation, run_id, len(document.rounds))
         if kept is None and own.settings.is_personal:
             own = replace(own, data=KeptStates(place / "data"))
-        result = Result(document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector)
+        exporter = None if spec.trainer is None else Exporter(spec, spec.trainer, lambda: chosen, reporter.note)
+        result = Result(document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector, exporter)
     note_verdict(reporter, result.verdict)
     if kept is not None:
         (kept / "report.html").write_text(page, encoding="utf-8")
@@ -180,6 +183,10 @@ def simulate(
             }
             for name, body in files.items():
                 (kept / "clients" / client / name).write_bytes(body)
+        if exporter is not None:  # last, because the user's code may fail
+            result.export(kept)
+            for client in own.clients:
+                result.for_client(client).export(kept / "clients" / client)
     return result
 
 

@@ -49,6 +49,13 @@ class TrainerTask(ShortTask):
     uses_sgd: ClassVar[bool]
     #: The weights that the file itself names as statistics.
     statistics: ClassVar[tuple[str, ...]]
+    #: The file's `export(weights, folder)`, if it has one.
+    export: ClassVar[Callable[..., Any] | None]
+
+    @property
+    def paths(self) -> list[str]:
+        """Return the paths of its Python files, the main one first."""
+        return [str(self.folder / name) for name in (self.code.main, *self.code.files)]
 
     def models(self) -> Mapping[str, Callable[[], Any]]:
         """Return the only model, whose builder returns weights."""
@@ -70,8 +77,8 @@ class TrainerTask(ShortTask):
         Raises:
             TaskInvalid: it fails, or does not return named arrays.
         """
-        function, files = type(self)._build, [str(self.folder / name) for name in (self.code.main, *self.code.files)]
-        with blamed("initial_weights", function, files, TaskInvalid), seeded(seed):
+        function = type(self)._build
+        with blamed("initial_weights", function, self.paths, TaskInvalid), seeded(seed):
             return named_arrays("initial_weights", function())
 
 
@@ -144,6 +151,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
         "statistics": tuple(statistics) if isinstance(statistics, tuple | list) else (),
+        "export": staticmethod(module.export) if callable(defined.get("export")) else None,
         "_build": staticmethod(module.initial_weights),
         "_load": staticmethod(module.load) if callable(defined.get("load")) else None,
         "__module__": module.__name__,

@@ -1,0 +1,169 @@
+"""Make a trainer's weights usable on this machine: as a `state_dict`, and in the form that its own `export` writes.
+
+Only a file of this machine is executed, never the code that is stored with a version.
+"""
+
+import inspect
+import json
+import tempfile
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import safetensors.numpy
+
+from edgetrain import keys
+from edgetrain.contracts import Manifest, TaskSpec
+from edgetrain.contracts.trainers import TrainerSpec
+from edgetrain.errors import TaskInvalid, UsageError
+from edgetrain.runtime.trainers.arrays import Array, Float32, as_given
+from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
+from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.definitions import EXPORT, has_export, model_change
+from edgetrain.sdk.models.registry import checked_files
+from edgetrain.sdk.whole_files import replace_file
+from edgetrain.stores.base import parse_record
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.files.loading import is_file
+from edgetrain.tasks.files.trainer_file import TrainerTask, code_of
+from edgetrain.tasks.registry import file_here
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.session import Session
+
+Weights = Mapping[str, Float32]
+STATE_DICT_FILE: Final = "state_dict.safetensors"
+#: The folder for what `export` writes, and the list of those files, by which the next export finds them.
+EXPORT_FOLDER, EXPORTED_FILE = "export", "exported.json"
+#: Packages with a function of that name, which a trainer may import for another purpose.
+LIBRARIES: Final = frozenset({"torch", "jax", "transformers", "optimum"})
+
+
+class NoExport(UsageError):
+    """A version's `export` cannot be called here. `is_expected` is set if there is one, so that the user should hear why."""
+
+    def __init__(self, message: str, *, is_expected: bool = True) -> None:
+        super().__init__(message)
+        self.is_expected = is_expected
+
+
+@dataclass(frozen=True)
+class Exporter:
+    """Converts the weights of one version. `task` returns the task whose `export` may get them, or raises `NoExport`."""
+
+    spec: TaskSpec
+    trainer: TrainerSpec
+    task: Callable[[], Task]
+    note: Callable[[str], None]
+
+    def state_dict(self, weights: Weights) -> dict[str, Array]:
+        """Return copies of all weights, as the trainer's functions get them."""
+        return as_given({tensor.name: weights[tensor.name] for tensor in self.spec.weights}, self.trainer.dtypes)
+
+    def export(self, weights: Weights, folder: Path) -> None:
+        """Let the trainer's `export` write into an empty folder.
+
+        Raises:
+            NoExport: there is none here.
+            TaskInvalid: it fails, or writes nothing.
+        """
+        task = self.task()
+        if not isinstance(task, TrainerTask) or task.export is None:
+            raise _without_export(self.trainer)
+        function, given = task.export, self.state_dict(weights)
+        if str(getattr(function, "__module__", "")).partition(".")[0] in LIBRARIES:
+            raise _without_export(self.trainer)
+        try:
+            (signature := inspect.signature(function)).bind(given, folder)
+        except TypeError as error:
+            raise NoExport(f"{task.code.main}: export takes {signature}: expected export(weights, folder)") from error
+        with blamed(EXPORT, function, task.paths, TaskInvalid), seeded(0):
+            function(given, folder.absolute())
+            if not any(path.is_file() for path in folder.rglob("*")):
+                raise Misused("export has written no file: expected files in its argument `folder`")
+
+    def save(self, weights: Weights, folder: Path) -> None:
+        """Write the `state_dict` into `folder`, and the trainer's own form into its subfolder, in place of earlier ones.
+
+        Raises:
+            TaskInvalid: `export` fails. The `state_dict` is written all the same.
+        """
+        folder.mkdir(parents=True, exist_ok=True)
+        _remove_exported(folder)
+        replace_file(folder / STATE_DICT_FILE, safetensors.numpy.save(self.state_dict(weights)))
+        with tempfile.TemporaryDirectory(dir=folder, prefix=".export.") as name:
+            try:
+                self.export(weights, fresh := Path(name))
+            except NoExport as error:
+                if error.is_expected:
+                    self.note(f"Nothing is exported: {error}")
+                return
+            except TaskInvalid as error:
+                raise TaskInvalid(f"{error}; the weights are in {folder / STATE_DICT_FILE}") from error
+            names = sorted(path.relative_to(fresh).as_posix() for path in fresh.rglob("*") if not path.is_dir())
+            replace_file(folder / EXPORTED_FILE, json.dumps(names).encode())
+            for path in names:
+                (place := folder / EXPORT_FOLDER / path).parent.mkdir(parents=True, exist_ok=True)
+                (fresh / path).replace(place)
+
+
+def exporter_of(session: "Session", manifest: Manifest, typed: str) -> Exporter | None:
+    """Return the exporter of a version, or None if it has no trainer. `typed` is the task's name or file, as the user gave it."""
+    if all(entry.name != keys.TRAINER_FILE for entry in manifest.files):
+        return None
+    files = checked_files(session.federation, manifest, (keys.SPEC_FILE, keys.TRAINER_FILE))
+    spec = parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
+    if (trainer := spec.trainer) is None:
+        return None
+    task = cache(lambda: _own_task(session, typed, trainer, files[keys.TRAINER_FILE]))
+    return Exporter(spec, trainer, task, session.reporter.note)
+
+
+def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: bytes) -> Task:
+    """Return this machine's task for a version. A file that the user has not named is executed only if it has the version's hash."""
+    trained = Code.of_archive(archive, trainer.file).files
+    if not is_file(typed) and typed not in session.imported:
+        if not has_export(trained[trainer.file]):
+            raise _without_export(trainer)
+        if (file := file_here(typed)) is None or code_of(file).sha256 != trainer.code:
+            raise NoExport(
+                f"stored code is never run, and this folder has no {typed}.py with the version's hash: give the trainer's file "
+                f"{trainer.file} in place of the name {typed}"
+            )
+    task = session.find_task(typed)
+    if not isinstance(task, TrainerTask) or task.export is None:
+        if has_export(trained[trainer.file]):
+            raise NoExport(f"{typed} has no export of its own: expected export(weights, folder)")
+        raise _without_export(trainer)
+    now = {trainer.file if path == task.code.main else path: body for path, body in task.code.files.items()}
+    if (place := model_change(trained, now)) is not None:
+        raise NoExport(
+            f"the model's code has changed since this version was trained ({place}): undo that, or take the code from the "
+            f"version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"
+        )
+    return task
+
+
+def _without_export(trainer: TrainerSpec) -> NoExport:
+    return NoExport(f"{trainer.file} has no export(weights, folder)", is_expected=False)
+
+
+def _remove_exported(folder: Path) -> None:
+    """Delete the files that an earlier export has written, and no others."""
+    listing, own = folder / EXPORTED_FILE, folder / EXPORT_FOLDER
+    if not listing.is_file():
+        return
+    try:
+        names = set(json.loads(listing.read_bytes()))
+    except (ValueError, TypeError) as error:
+        raise UsageError(f"{listing} is not the list of an earlier export: choose another folder") from error
+    for path in [*sorted(own.rglob("*"), reverse=True), own]:
+        if path.relative_to(own).as_posix() in names:
+            path.unlink()
+        elif path.is_dir():
+            with suppress(OSError):  # it has other files
+                path.rmdir()
+    listing.unlink()

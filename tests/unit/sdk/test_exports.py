@@ -1,0 +1,122 @@
+"""The result of a task with its own trainer: its `state_dict`, and what its `export` writes."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from safetensors.numpy import load_file
+
+import edgetrain
+from edgetrain.errors import TaskInvalid
+from edgetrain.runtime.trainers.definitions import model_change
+from edgetrain.sdk.models.public import Models
+from edgetrain.sdk.reporter import Notes
+from edgetrain.sdk.session import Session
+from edgetrain.sdk.simulation.clients import folder_stores
+from edgetrain.sdk.simulation.simulate import federation_of
+from edgetrain.stores.memory_state_table import MemoryStateTable
+
+TRAINER = """import numpy as np
+example_shape, labels = (3,), ["no", "yes"]
+def initial_weights():
+    return {"kernel": np.eye(3, 2), "count": np.array(0), "mask": np.array([True, False]), "half": np.ones(1, "f2")}
+def train(weights, x, y):
+    return weights | {"kernel": weights["kernel"] + [0, 0.25], "count": weights["count"] + 3}
+def evaluate(weights, x, y):
+    return {"loss": 1.0, "accuracy": 0.5}
+"""
+EXPORT = """def export(weights, folder):
+    (folder / "deep").mkdir()
+    (folder / "deep" / "count.txt").write_text(repr(weights["count"]))
+"""
+X, Y = np.random.default_rng(0).random((30, 3)), np.arange(30) % 2
+
+
+def simulated(folder: Path, source: str, **options) -> edgetrain.Result:
+    (folder / "toy.py").write_text(source)
+    data = {"a": (X[:10], Y[:10]), "b": (X[10:20], Y[10:20])}
+    options |= {"rounds": 2, "processes": 1, "progress": False, "folder": folder / "run"}
+    return edgetrain.simulate(folder / "toy.py", data=data, test=(X[20:], Y[20:]), **options)
+
+
+def models_of(folder: Path, notes: list[str]) -> Models:
+    """Return the versions that a simulation has published, as those of a deployment."""
+    session = Session(lambda: None, Notes(notes.append))
+    session.federation = federation_of(folder_stores(folder / "run", MemoryStateTable(), is_private=False))
+    return Models(session)
+
+
+def files_in(folder: Path) -> list[str]:
+    return sorted(path.relative_to(folder).as_posix() for path in folder.rglob("*"))
+
+
+def test_a_state_dict_has_the_trainers_names_and_types(tmp_path: Path) -> None:
+    result = simulated(tmp_path, TRAINER + EXPORT)
+    models_of(tmp_path, []).download(tmp_path / "toy.py", tmp_path / "download")
+    result.export(tmp_path / "saved")
+    expected = {"kernel": np.eye(3, 2) + np.array([0, 0.5]), "count": np.array(6), "mask": np.array([True, False])}
+    expected["half"] = np.ones(1, np.float16)
+    for folder in ("run", "download", "saved"):
+        assert (tmp_path / folder / "export/deep/count.txt").read_text() == "array(6)"
+        for found in (result.state_dict(), load_file(tmp_path / folder / "state_dict.safetensors")):
+            assert found.keys() == expected.keys()
+            for name, array in expected.items():
+                np.testing.assert_array_equal(found[name], array, strict=True)
+    assert load_file(tmp_path / "download/weights.safetensors")["count"].dtype == np.float32
+
+
+def test_a_name_runs_only_a_file_of_this_folder_with_the_versions_hash(tmp_path: Path, monkeypatch) -> None:
+    ran = tmp_path / "ran"
+    simulated(tmp_path, source := f"{TRAINER}{EXPORT}open({str(ran)!r}, 'w').close()\n")
+    (here := tmp_path / "elsewhere").mkdir()
+    monkeypatch.chdir(here)
+    for text, is_run in ((None, False), (source, True), (source + "# changed\n", False)):
+        ran.unlink(missing_ok=True)
+        if text is not None:
+            (here / "toy.py").write_text(text)
+        models_of(tmp_path, notes := []).download("toy", "out")
+        assert (ran.exists(), (here / "out/export").exists()) == (is_run, is_run)
+        assert ["give the trainer's file toy.py" in note for note in notes] == [True] * (not is_run)
+        assert (here / "out/state_dict.safetensors").is_file()
+
+
+def test_export_may_be_added_after_the_run_but_the_model_may_not_change(tmp_path: Path) -> None:
+    simulated(tmp_path, TRAINER)
+    models, file, out = models_of(tmp_path, notes := []), tmp_path / "toy.py", tmp_path / "out"
+    models.download(file, out)
+    file.write_text(TRAINER + EXPORT)
+    models.download(file, out)
+    assert (files_in(out / "export"), notes) == (["deep", "deep/count.txt"], [])
+
+    (out / "export/mine.txt").touch()
+    file.write_text(TRAINER.replace('"no", "yes"', '"yes", "no"') + EXPORT)
+    models.download(file, out)
+    assert files_in(out / "export") == ["mine.txt"]
+    assert "has changed since this version was trained (toy.py, line 2)" in notes[0]
+
+
+@pytest.mark.parametrize(
+    ("now", "place"),
+    [
+        ('"""Text."""\nimport a, c, b\nimport a.x\nN = 2  # two\nM = 3\ndef net(): return N\ndef train(): 1', None),
+        ("import a, b\nN = 3\ndef net(): return N", "t.py, line 2"),
+        ("import a, b\nN = 2\ndef net(): return N\nN = 3", "t.py, line 4"),
+        ("import a, b\nN = 2\ndef net(): return N\na.size = 3", "t.py, line 4"),
+        ("import a, b\nN = 2\ndef net(): return N\na.set_size(3)", "t.py, line 4"),
+        ("import a, b\nN = 2", "t.py, which had `def net():`"),
+    ],
+)
+def test_what_counts_as_a_change_of_the_model(now: str, place: str | None) -> None:
+    trained = b"import a, b\nN = 2\ndef net(): return N\ndef train(): 0"
+    assert model_change({"t.py": trained}, {"t.py": now.encode()}) == place
+
+
+@pytest.mark.parametrize(
+    ("body", "message"),
+    [("1 / 0", "line 10: export fails: ZeroDivisionError"), ("pass", "line 9: export has written no")],
+)
+def test_a_fault_of_export_has_its_line_and_loses_nothing(tmp_path: Path, body: str, message: str) -> None:
+    with pytest.raises(TaskInvalid, match=f"toy.py, {message}.*the weights are in"):
+        simulated(tmp_path, f"{TRAINER}def export(weights, folder):\n    {body}\n")
+    assert {"report.html", "state_dict.safetensors"} <= {*files_in(tmp_path / "run")}
+    assert not [*(tmp_path / "run").glob("*export*")]
