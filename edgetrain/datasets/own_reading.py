@@ -13,7 +13,6 @@ from edgetrain.runtime.programs import SelfTrainingProgram
 from edgetrain.text.folders import METADATA, folders_in, shown_in
 from edgetrain.text.option_words import option
 
-NOTHING: Final = OwnData((), 0)
 FOR_METRICS: Final = "give read the parameter `split`, or the folder only the subfolders train and test"
 
 
@@ -35,15 +34,13 @@ def read_own(
     if places is not None and has_share:
         raise own_test_set()
     place = folder if places is None else places[0]
-    training = program.read(place, "train", reader)
+    training, *tests = program.read({"train": place} | ({} if places is None else {"test": places[1]}), reader)
     if not len(training):
         raise DataFileInvalid(f"the trainer's read returns no examples for {place}: expected at least one to train on")
-    kind = type(training.whole).__name__
-    if hasattr(type(training.whole), "multiprocessing_context"):
+    kind = training.kind
+    if training.is_loader:
         notes.append(f"read returns a {kind}, so its batches count as examples: return its dataset to count those")
-    test = NOTHING if places is None else program.read(places[1], "test", reader)
-    if test.whole is training.whole:
-        raise DataFileInvalid("the trainer's read returns the same object to train and to test on: expected two")
+    test = tests[0] if tests else OwnData(training.reading, 0)
     examples = ClientExamples(training, {}, test, {}, tuple(notes))
     if places is not None:
         return examples

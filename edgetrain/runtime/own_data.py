@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from numbers import Integral
+from pathlib import Path
 from typing import Any, NamedTuple, Self, TypeAlias
 
 import numpy as np
@@ -21,13 +22,36 @@ class Reader(NamedTuple):
     among: int | None = None
 
 
+class Reading(NamedTuple):
+    """The arguments of a call of `read`."""
+
+    folder: Path
+    split: str
+    reader: Reader
+
+
 @dataclass(frozen=True, eq=False)
 class OwnData:
-    """A user's object of `count` items, or the items with these `numbers`. It is sized and indexed like `x`, and its `y` is empty."""
+    """Stands for the object of `count` items that a `reading` returns, or for the items with these `numbers`.
 
-    whole: Any
+    It is sized and indexed like `x`, and its `y` is empty. The object itself is read again for each call of the trainer, and lives only
+    that long (`edgetrain.runtime.trainers.modules`). `kind` is the name of its class; if that `is_loader`, the items are batches.
+    """
+
+    reading: Reading
     count: int
+    kind: str = ""
+    is_divisible: bool = False
+    is_loader: bool = False
     numbers: Numbers | None = None
+
+    @classmethod
+    def of(cls, reading: Reading, whole: Any) -> Self:
+        """Describe an object. It is divisible if it is indexed by number, which PyTorch's `IterableDataset` only seems to be."""
+        kind = type(whole)
+        is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
+        is_divisible = hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
+        return cls(reading, len(whole), kind.__name__, is_divisible, hasattr(kind, "multiprocessing_context"))
 
     def __len__(self) -> int:
         return self.count if self.numbers is None else len(self.numbers)
@@ -36,18 +60,10 @@ class OwnData:
         """Return some of the items, without touching any. The object has to be divisible."""
         return replace(self, numbers=(np.arange(self.count) if self.numbers is None else self.numbers)[rows])
 
-    @property
-    def is_divisible(self) -> bool:
-        """Return whether the object is indexed by number. PyTorch's `IterableDataset` only inherits a method that raises."""
-        kind = type(self.whole)
-        is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
-        return hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
-
-    def given(self) -> Any:
-        """Return what the trainer's functions get. A list is a new one each time, because code often shuffles it in place."""
-        whole, numbers = self.whole, self.numbers
-        if numbers is None:
-            return whole.copy() if type(whole) is list else whole
+    def given(self, whole: Any) -> Any:
+        """Return what the trainer's functions get of the object."""
+        if (numbers := self.numbers) is None:
+            return whole
         if type(whole) in (list, tuple):
             return [whole[number] for number in numbers.tolist()]
         if type(whole) is np.ndarray:  # not a memory map, which this would load

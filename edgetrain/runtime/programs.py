@@ -23,8 +23,8 @@ class SelfTrainingProgram(Protocol):
     #: Whether its `read` divides a folder into the splits itself.
     reads_splits: bool
 
-    def read(self, folder: Path, split: str, reader: Reader) -> OwnData:
-        """Return the examples in a folder, if `spec.reads_own_data`. See `edgetrain.datasets.own_reading`."""
+    def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
+        """Return the examples in the folder of each split, if `spec.reads_own_data`. See `edgetrain.datasets.own_reading`."""
         ...
 
     def train(

@@ -33,4 +33,9 @@ class TaskFinder(MetaPathFinder):
             del sys.modules[name]
 
 
+def is_of_a_task(module: str) -> bool:
+    """Return whether a task's finder has found the module of this name."""
+    return module in _FOUND
+
+
 _FOUND: Final[set[str]] = set()

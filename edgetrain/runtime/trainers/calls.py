@@ -4,14 +4,19 @@ import inspect
 import random
 import sys
 import traceback
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stdout
-from typing import Any
+from importlib.abc import MetaPathFinder
+from importlib.machinery import ModuleSpec, PathFinder
+from types import ModuleType
+from typing import Any, Final
 
 import numpy as np
 
 from edgetrain.errors import EdgetrainError
 from edgetrain.support.random_state import random_state_kept
+
+TORCH: Final = "torch"
 
 
 class Misused(Exception):
@@ -57,12 +62,37 @@ def _place(error: BaseException, function: Callable[..., Any] | None, files: Col
 
 @contextmanager
 def seeded(seed: int) -> Iterator[None]:
-    """Seed the global generators of Python and NumPy for the block, and PyTorch's if the user's code has imported it."""
+    """Seed the global generators of Python, NumPy and PyTorch for the block. PyTorch may be imported only within it."""
     with ExitStack() as stack:
         stack.enter_context(random_state_kept())
         random.seed(seed)
         np.random.seed(seed)
-        if (torch := sys.modules.get("torch")) is not None:
+        if (torch := sys.modules.get(TORCH)) is not None:
             stack.callback(torch.set_rng_state, torch.get_rng_state())
             torch.manual_seed(seed)
+        else:
+            sys.meta_path.insert(0, finder := _SeedingFinder(seed))
+            stack.callback(sys.meta_path.remove, finder)
         yield
+
+
+class _SeedingFinder(MetaPathFinder):
+    """Seeds PyTorch as soon as it is imported. Otherwise a process's first call would draw other numbers than the next ones."""
+
+    def __init__(self, seed: int) -> None:
+        self._seed = seed
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
+    ) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path) if name == TORCH else None
+        if spec is None or spec.loader is None:
+            return None
+        execute = spec.loader.exec_module
+
+        def execute_and_seed(module: ModuleType) -> None:
+            execute(module)
+            module.manual_seed(self._seed)
+
+        vars(spec.loader)["exec_module"] = execute_and_seed
+        return spec

@@ -2,26 +2,29 @@
 
 import math
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from numbers import Integral
 from pathlib import Path
+from types import ModuleType
 from typing import Any, Final
 
 import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec
-from edgetrain.errors import DataFileInvalid, DataInvalid, ProgramInvalid, TaskInvalid, TrainingFailed
+from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, ProgramInvalid, TaskInvalid, TrainingFailed
 from edgetrain.runtime.optimizers import Optimizer
-from edgetrain.runtime.own_data import Inputs, OwnData, Reader, as_array
+from edgetrain.runtime.own_data import Inputs, OwnData, Reader, Reading, as_array
 from edgetrain.runtime.program import Outcome, TrainingProgram
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction
 from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given, like
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
-from edgetrain.runtime.trainers.reading import SPLIT, call_read, read_parameters
+from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
 
 #: Seeds are below this, which every framework accepts.
 SEEDS: Final = 2**31
@@ -46,23 +49,24 @@ class TrainerProgram:
         if code.sha256 != trainer.code:
             raise ProgramInvalid(f"the trainer's code has the hash {code.sha256}, and task.json names {trainer.code}")
         self.spec, self._trainer, self._files = spec, trainer, (code.main, *code.files)
-        with blamed("its import", None, self._files, ProgramInvalid):
-            module = code.run()
-            self._train, self._evaluate = module.train, module.evaluate
-            self._read = module.read if trainer.reads else None
-            self.reads_splits = self._read is not None and SPLIT in read_parameters(self._read)
+        self._code = code
+        # This also imports the packages, which may draw random numbers, before the first call.
+        with self._module(ProgramInvalid) as module, blamed("its import", None, self._files, ProgramInvalid):
+            self.reads_splits = trainer.reads and SPLIT in read_parameters(module.read)
 
-    def read(self, folder: Path, split: str, reader: Reader) -> OwnData:
-        """Call the user's `read`. It gets the `split` only if it has this parameter.
+    def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
+        """Call the user's `read` with the folder of each split. It gets the split only if it has this parameter.
 
         Raises:
             DataFileInvalid: the code raises, or returns nothing that counts examples. The message may quote the files.
             DataInvalid: the trainer takes arrays.
         """
-        if self._read is None:
+        if not self._trainer.reads:
             raise DataInvalid(f"the trainer of task {self.spec.task!r} has no read: expected examples in arrays")
-        with blamed(f"read of {folder}", self._read, self._files, DataFileInvalid), seeded(0):
-            return call_read(self._read, folder.absolute(), split, reader)
+        readings = [Reading(folder.absolute(), split, reader) for split, folder in folders.items()]
+        what = f"read of {' and '.join(dict.fromkeys(map(str, folders.values())))}"
+        with self._module(DataFileInvalid) as module, blamed(what, module.read, self._files, DataFileInvalid):
+            return describe(module.read, readings)
 
     def train(
         self,
@@ -103,8 +107,8 @@ class TrainerProgram:
         }
         if SAMPLE_WEIGHT in takes:
             offered[SAMPLE_WEIGHT] = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
-        with blamed("train", self._train, self._files, TrainingFailed), seeded(seed):
-            returned = self._train(*arguments, **{name: offered[name] for name in takes})
+        with self._calling("train", arguments, TrainingFailed, seed) as train:
+            returned = train(**{name: offered[name] for name in takes})
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
@@ -122,14 +126,41 @@ class TrainerProgram:
             TaskInvalid: the code raises, or returns other metrics.
         """
         arguments, names = self._arguments(weights, x, y), ("loss", *self.spec.metrics)
-        with blamed("evaluate", self._evaluate, self._files, TaskInvalid), seeded(0):
-            returned = self._evaluate(*arguments)
+        with self._calling("evaluate", arguments, TaskInvalid) as evaluate:
+            returned = evaluate()
             if not isinstance(returned, Mapping) or returned.keys() != set(names):
                 shown = list(returned) if isinstance(returned, Mapping) else type(returned).__name__
                 raise Misused(
                     f"evaluate returns {shown}: expected a dict with {', '.join(names)}, which is the loss and the file's `metrics`"
                 )
             return {name: _number("evaluate", name, returned[name]) for name in names}
+
+    @contextmanager
+    def _module(self, kind: type[EdgetrainError]) -> Iterator[ModuleType]:
+        """Run the code anew for the block. If that fails, raise this `kind` of error."""
+        with ExitStack() as stack:
+            with blamed("its import", None, self._files, kind):
+                module = stack.enter_context(anew(self._code))
+            yield module
+
+    @contextmanager
+    def _calling(
+        self, name: str, arguments: tuple[Any, ...], kind: type[EdgetrainError], seed: int = 0
+    ) -> Iterator[Callable[..., Any]]:
+        """Yield the user's function of this name, bound to the result of `_arguments`. Whatever the block raises becomes a `kind`.
+
+        Nothing that the function returns may outlive the block, unless it is copied.
+        """
+        with self._module(kind) as module:
+            given = list(arguments)
+            if isinstance(data := given[-1], OwnData):
+                with blamed(f"read of {data.reading.folder}", module.read, self._files, kind):
+                    given[-1] = read_again(module.read, data)
+            try:
+                with blamed(name, getattr(module, name, None), self._files, kind), seeded(seed):
+                    yield lambda **settings: getattr(module, name)(*given, **settings)
+            finally:
+                given.clear()
 
     def _arguments(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> tuple[Any, ...]:
         """Return copies of the weights, the inputs and the labels, which the code may change; with `read`, the weights and the data."""
@@ -140,7 +171,7 @@ class TrainerProgram:
         if self._trainer.reads:
             if not isinstance(x, OwnData) or not len(x):
                 raise DataInvalid(f"task {spec.task!r} reads its own data: expected examples from the trainer's read")
-            return given, x.given()
+            return given, x
         x, (tensor,) = as_array(x), spec.y
         labels = y.get(tensor.name)
         if not len(x) or x.shape[1:] != spec.x.shape or labels is None or labels.shape != (len(x), *tensor.shape):

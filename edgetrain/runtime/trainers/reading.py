@@ -1,11 +1,10 @@
 """A trainer's optional `read`: its signature, and what it may return (docs/trainer_data.md)."""
 
-from collections.abc import Callable, Mapping, Sized
-from pathlib import Path
+from collections.abc import Callable, Mapping, Sequence, Sized
 from typing import Any, Final
 
-from edgetrain.runtime.own_data import OwnData, Reader
-from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.runtime.own_data import OwnData, Reading
+from edgetrain.runtime.trainers.calls import Misused, seeded
 from edgetrain.runtime.trainers.parameters import parameters_of
 
 SPLIT: Final = "split"
@@ -24,16 +23,44 @@ def read_parameters(read: Callable[..., Any]) -> tuple[str, ...]:
     return tuple(parameters_of("read", read, ("folder",), OFFERED))
 
 
-def call_read(read: Callable[..., Any], folder: Path, split: str, reader: Reader) -> OwnData:
-    """Call `read`, and ask its result only for its length. None is no examples.
+def describe(read: Callable[..., Any], readings: Sequence[Reading]) -> list[OwnData]:
+    """Call `read` for each split of a client, and ask the results only for their length.
+
+    Raises:
+        Misused: one object is returned twice, or see `call_read`.
+    """
+    first, *others = returned = [call_read(read, reading) for reading in readings]
+    if len(first) and any(other is first for other in others):
+        raise Misused("read returns the same object to train and to test on: expected two")
+    return [OwnData.of(reading, whole) for reading, whole in zip(readings, returned, strict=True)]
+
+
+def read_again(read: Callable[..., Any], data: OwnData) -> Any:
+    """Return what a function of the trainer gets as its data.
+
+    Raises:
+        Misused: their number has changed, or see `call_read`.
+    """
+    whole = call_read(read, data.reading)
+    if len(whole) != data.count:
+        raise Misused(
+            f"read returns {len(whole):,} examples for {data.reading.folder}, and has returned {data.count:,} before: expected the "
+            "same ones each time, and files that do not change meanwhile"
+        )
+    return data.given(whole)
+
+
+def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
+    """Call `read` with seeded generators. None is no examples.
 
     Raises:
         Misused: the result has no length, or one that does not count examples.
     """
-    offered = dict(zip(OFFERED, (split, *reader), strict=True))
-    returned = read(folder, **{name: offered[name] for name in read_parameters(read)})
+    offered = dict(zip(OFFERED, (reading.split, *reading.reader), strict=True))
+    with seeded(0):
+        returned = read(reading.folder, **{name: offered[name] for name in read_parameters(read)})
     if returned is None:
-        return OwnData((), 0)
+        return ()
     kind = type(returned).__name__
     if not isinstance(returned, Sized):
         raise Misused(f"read returns a {kind}, which has no len: expected a list, a Dataset, or a class with __len__")
@@ -44,4 +71,4 @@ def call_read(read: Callable[..., Any], folder: Path, split: str, reader: Reader
                 f"read returns a {kind} of {len(returned)} collections, so len does not count the examples: expected an item for each, "
                 "such as list(zip(x, y)) or a Dataset. For your own test set, give read the parameter `split`"
             )
-    return OwnData(returned, len(returned))
+    return returned

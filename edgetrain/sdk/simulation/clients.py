@@ -24,7 +24,8 @@ from edgetrain.tasks.silence import quiet
 
 #: Clients have no deadline here.
 PATIENCE_SECONDS: Final = 1e9
-THREADS: Final = "OMP_NUM_THREADS"
+#: Defaults for a trainer's processes. The order of a framework's sums depends on the first, and that of a set on the second.
+ALIKE: Final = {"OMP_NUM_THREADS": "1", "PYTHONHASHSEED": "0"}
 #: The run's document has all refusals.
 MOST_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
@@ -67,11 +68,8 @@ def training(
 
     cores, told, are_short = os.cpu_count() or 1, set[str](), False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), trainer_notes is not None)
-    # Otherwise a trainer's framework would start a thread for each core in each process.
-    threads = (
-        {THREADS: os.environ.get(THREADS) or str(max(1, cores // (processes or cores)))} if trainer_notes else None
-    )
-    with ProcessPoolExecutor(processes or cores, env=threads) as pool, _naming_deaths():
+    alike = {name: os.environ.get(name) or value for name, value in ALIKE.items()} if trainer_notes else None
+    with ProcessPoolExecutor(processes or cores, env=alike) as pool, _naming_deaths():
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
             nonlocal are_short

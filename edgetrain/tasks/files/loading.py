@@ -18,7 +18,7 @@ from edgetrain.tasks.calls import reason_of
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.files.beside import make_importable
 from edgetrain.tasks.files.model_file import MODEL, of_class, prepare_keras, short_task, subject_of
-from edgetrain.tasks.files.trainer_file import has_trainer, trainer_task
+from edgetrain.tasks.files.trainer_file import as_for_clients, has_trainer, trainer_task
 from edgetrain.tasks.kinds import complaint_about
 from edgetrain.text.python_sources import digest_of, read_sources
 from edgetrain.text.source_lines import line_of
@@ -188,7 +188,9 @@ def _run(path: Path) -> ModuleType:
     prepare_keras(sources[""])
     try:
         # Compiled here instead of imported: an import would cache a .pyc, which is out of date after two changes within a second.
-        exec(compile(sources[""], str(full), "exec", dont_inherit=True), module.__dict__)  # noqa: S102 (the user's own file)
+        compiled = compile(sources[""], str(full), "exec", dont_inherit=True)
+        with as_for_clients(compiled.co_names):
+            exec(compiled, module.__dict__)  # noqa: S102 (the user's own file)
     except (Exception, SystemExit) as error:
         del sys.modules[name]
         raise TaskInvalid(f"{path}{line_of(error, str(full))} cannot be imported: {reason_of(error)}") from error

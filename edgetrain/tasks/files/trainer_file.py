@@ -2,7 +2,8 @@
 
 import inspect
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from numbers import Integral
 from pathlib import Path
 from types import ModuleType
@@ -93,6 +94,11 @@ def code_of(file: Path) -> Code:
     return Code.of_file(file)
 
 
+def as_for_clients(names: Collection[str]) -> AbstractContextManager[None]:
+    """Return the context in which a file with these global names is executed. A trainer draws the numbers that it draws at clients."""
+    return seeded(0) if set(FUNCTIONS) <= set(names) else nullcontext()
+
+
 def has_trainer(module: ModuleType) -> bool:
     """Return whether a file is meant as a trainer. One with a Keras model may use one or two of the names for other things."""
     found = {name for name in (*FUNCTIONS, MODEL) if callable(vars(module).get(name))}
@@ -153,7 +159,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "statistics": tuple(statistics) if isinstance(statistics, tuple | list) else (),
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
         "_build": staticmethod(module.initial_weights),
-        "_load": staticmethod(module.load) if callable(defined.get("load")) else None,
+        "_load": staticmethod(seeded(0)(module.load)) if callable(defined.get("load")) else None,
         "__module__": module.__name__,
     }
     return type(path.stem, (TrainerTask,), attributes)

@@ -1,7 +1,10 @@
 """A trainer's own `read`: its file, what it gets and returns, and the test set that is held out."""
 
 import json
+import runpy
+import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -12,7 +15,8 @@ from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.runtime.metrics.tallies import examples_of, metrics_of, tally_of
-from edgetrain.runtime.own_data import Reader
+from edgetrain.runtime.own_data import OwnData, Reader
+from edgetrain.runtime.trainers.reading import read_again
 from tests.unit.fakes.reading import built_reader, numbers_in, reading_program
 
 ZERO = {"mean": np.zeros(1, np.float32)}
@@ -26,6 +30,11 @@ def read(tmp_path: Path, more: str = "", *, share: float = 0.25, has_share: bool
     (tmp_path / "data").mkdir(exist_ok=True)
     program = reading_program(tmp_path, more)
     return read_own(program, tmp_path / "data", Reader("north", 1, 3), StableHoldOut(share), has_share=has_share)
+
+
+def given(tmp_path: Path, data: OwnData):
+    """Return what the functions of the latest trainer get."""
+    return read_again(runpy.run_path(str(tmp_path / "mean.py"))["read"], data)
 
 
 def test_task_json_has_no_shapes_and_only_such_a_task_may_lack_them(tmp_path: Path) -> None:
@@ -61,10 +70,12 @@ def test_a_wrong_file_is_refused(tmp_path: Path, more: str, message: str) -> Non
         built_reader(tmp_path, more)
 
 
-def test_a_dataset_is_touched_only_by_the_trainer(tmp_path: Path) -> None:
-    program, folder = reading_program(tmp_path), numbers_in(tmp_path / "data", range(40))
+def test_a_dataset_is_touched_only_by_the_trainer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "watching", SimpleNamespace(fetched=(fetched := [])))
+    watched = "import watching\ndef read(folder):\n    data = Numbers(folder)\n    data.fetched = watching.fetched\n    return data"
+    program, folder = reading_program(tmp_path, watched), numbers_in(tmp_path / "data", range(40))
     examples = read_own(program, folder, Reader("north"), StableHoldOut(0.25))
-    fetched, spec = examples.x.whole.fetched, program.spec
+    spec = program.spec
     assert (fetched, len(examples.x), len(examples.test_x)) == ([], 40 - examples.test_people, examples.test_people)
     outcome = program.train(ZERO, examples.x, {}, spec.client, np.random.default_rng(0), deadline=None)
     trained = list(fetched)
@@ -79,7 +90,9 @@ def test_a_dataset_is_touched_only_by_the_trainer(tmp_path: Path) -> None:
 
 
 def test_more_items_leave_the_held_out_ones_as_they_are(tmp_path: Path) -> None:
-    few, many = (read(tmp_path, f"read = lambda folder: list(range({count}))").test_x.given() for count in (40, 80))
+    few, many = (
+        given(tmp_path, read(tmp_path, f"read = lambda folder: list(range({count}))").test_x) for count in (40, 80)
+    )
     assert few == many[: len(few)]
     assert 0 < len(few) < len(many)
 
@@ -90,7 +103,7 @@ def test_more_items_leave_the_held_out_ones_as_they_are(tmp_path: Path) -> None:
 )
 def test_a_part_has_the_most_natural_type(tmp_path: Path, returned: str, kind: str) -> None:
     examples = read(tmp_path, f"read = lambda folder: {returned}")
-    train, test = examples.x.given(), examples.test_x.given()
+    train, test = given(tmp_path, examples.x), given(tmp_path, examples.test_x)
     assert (type(train).__name__, sorted([*train, *test])) == (kind, list(range(40)))
     assert list(train[1:3]) == [train[1], train[2]]
 
@@ -98,13 +111,13 @@ def test_a_part_has_the_most_natural_type(tmp_path: Path, returned: str, kind: s
 def test_a_lazy_part_explains_how_to_get_the_whole(tmp_path: Path) -> None:
     numbers_in(tmp_path / "data", range(40))
     with pytest.raises(AttributeError, match=r"without the attribute 'files'\..* the parameter `split`"):
-        _ = read(tmp_path).x.given().files
+        _ = given(tmp_path, read(tmp_path).x).files
 
 
 def test_read_gets_the_split_and_the_client(tmp_path: Path) -> None:
     more = "read = lambda folder, split, client, client_number, client_count, own=7: [split, client, client_number, client_count, own]"
     examples = read(tmp_path, more)
-    assert (examples.x.given(), examples.test_x.given()[0]) == (["train", "north", 1, 3, 7], "test")
+    assert (given(tmp_path, examples.x), given(tmp_path, examples.test_x)[0]) == (["train", "north", 1, 3, 7], "test")
     with pytest.raises(UsageError, match="own splits define the test set"):
         read(tmp_path, more, has_share=True)
 
@@ -118,7 +131,7 @@ def test_subfolders_are_splits(tmp_path: Path, others: list[str], tested: int, n
     for count, name in enumerate(others, 1):
         numbers_in(tmp_path / "data" / name, range(count))
     examples = read(tmp_path)
-    assert (len(examples.x.given().files), len(examples.test_x.given().files)) == (5, tested)
+    assert (len(given(tmp_path, examples.x).files), len(given(tmp_path, examples.test_x).files)) == (5, tested)
     assert [note in one for one in examples.notes] == ([] if note is None else [True])
 
 
@@ -133,7 +146,11 @@ def test_splits_next_to_other_files_are_not_taken_silently(tmp_path: Path) -> No
 )
 def test_what_is_not_indexed_by_number_is_trained_on_whole(tmp_path: Path, more: str) -> None:
     examples = read(tmp_path, more)
-    assert (len(examples.x.given()), len(examples.test_x), examples.notes[0][:19]) == (40, 0, "Nothing is measured")
+    assert (len(given(tmp_path, examples.x)), len(examples.test_x), examples.notes[0][:19]) == (
+        40,
+        0,
+        "Nothing is measured",
+    )
     with pytest.raises(UsageError, match="not indexed by number"):
         read(tmp_path, more, has_share=True)
 
