@@ -16,6 +16,7 @@ from edgetrain.contracts import (
     Sha256,
     TaskSpec,
 )
+from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Verdict
 
 Share = Annotated[float, Field(ge=0, le=1)]
@@ -78,6 +79,7 @@ class Version(Contract):
     created_at: str
     files: tuple[VersionFile, ...]
     metrics: dict[str, float]
+    client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
     lineage: dict[str, Any]
     privacy: tuple[PrivacyCondition, ...] = Field(
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."

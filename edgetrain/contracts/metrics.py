@@ -1,6 +1,6 @@
 """Metrics by their names: the direction in which each gets better, and how its values are shown."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -38,6 +38,8 @@ def _titled(names: str, *, is_error: bool = False, is_share: bool = False) -> di
     }
 
 
+#: A segmentation's overlaps without the background. Keras has other things of these names.
+OVERLAPS: Final = {"dice": Metric("Dice"), "iou": Metric("IoU")}
 #: By the names that Keras has for them; `ap50` and `ap` are COCO's average precision.
 METRICS: Final[dict[str, Metric]] = {
     "loss": Metric("Loss", is_error=True),
@@ -56,6 +58,7 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("true_positives true_negatives"),
     **_titled("false_positives false_negatives", is_error=True),
     "mean_io_u": Metric("Mean IoU"),
+    **OVERLAPS,
     "r2_score": Metric("R²"),
     **_titled("pearson_correlation concordance_correlation cosine_similarity"),
     **_titled("binary_crossentropy categorical_crossentropy sparse_categorical_crossentropy", is_error=True),
@@ -66,6 +69,13 @@ METRICS: Final[dict[str, Metric]] = {
 }
 #: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if sites have added some.
 METRICS_DEVIATION: Final = "metrics_deviation"
+#: The entry of the lineage of a trainer's version that names its metrics that are means over clients (`TaskSpec.evaluated`).
+CLIENT_MEANS: Final = "client_means"
+#: The description of the fields of this name in documents.
+ABOUT_MEANS: Final = (
+    "Those of `metrics` that are means over clients of what a trainer's `evaluate` has returned. For an F1 score or an AUC, such a "
+    "mean differs from the value for all test examples together."
+)
 CONSTANT_AP50: Final = "constant_ap50"
 #: Scores that a model is compared with. They are stored among its metrics.
 BASELINES: Final = {CONSTANT_AP50: Metric("AP50 of a constant box", is_share=True)}
@@ -107,3 +117,18 @@ def metric_of(name: str) -> Metric:
 def noise_words(deviation: float | None) -> str:
     """Return what follows a share whose noise has this standard deviation; nothing if it is exact."""
     return "" if deviation is None else f" (noise ± {100 * deviation:.1f} points)"
+
+
+def means_words(shown: Iterable[str], means: Collection[str]) -> str:
+    """Return what follows the values of the `shown` metrics, if some are `means` over clients; otherwise nothing."""
+    names = list(shown)
+    among = [name for name in names if name in means]
+    if not among:
+        return ""
+    which = "" if among == names else f"{', '.join(among)}: "
+    return f" ({which}mean{'s' * (len(among) > 1)} over clients)"
+
+
+def heading_of(name: str, means: Collection[str]) -> str:
+    """Return a metric's name, with a remark if it is one of the `means` over clients."""
+    return name + means_words([name], means)

@@ -5,9 +5,10 @@ from typing import Any, Final, Literal, Self
 
 from pydantic import Field
 
-from edgetrain import limits
+from edgetrain import keys, limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
+from edgetrain.contracts.metrics import CLIENT_MEANS
 from edgetrain.contracts.privacy.clients import RoundPrivacy, SpentPrivacy
 from edgetrain.contracts.privacy.examples import ExampleUses
 from edgetrain.contracts.privacy.masks import MaskedBytes, Masks
@@ -113,6 +114,9 @@ class RunRecord(Contract):
     defaults: RunDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
     origins: RunOrigins | None = optional()
     trainer: Sha256 | None = optional("The hash of the task's code, if it has its own trainer.")
+    client_means: tuple[str, ...] | None = optional(
+        "With a trainer: the metrics that are means over clients. Earlier versions did not write it."
+    )
     example_uses: ExampleUses | None = optional()
     site_needs: SiteNeeds | None = optional()
     examples: int | None = optional()
@@ -128,6 +132,12 @@ class RunRecord(Contract):
     def is_protected(self) -> bool:
         """Return whether the run has privacy, for whole clients or for single examples."""
         return self.input.privacy is not None or self.input.example_privacy is not None
+
+    def means_among(self, metrics: Iterable[str]) -> tuple[str, ...]:
+        """Return those of the run's metrics that are means over clients. In earlier versions, all that a trainer's clients reported."""
+        if self.client_means is None:
+            return tuple(metrics) if self.trainer is not None and self.is_reported else ()
+        return tuple(name for name in metrics if name in self.client_means)
 
     def quorum_of(self, drawn: int, refusals: Iterable[str] = ()) -> int:
         """Return `RunInput.quorum_of`, or the smallest cohort of a masked sum if that is larger."""
@@ -448,6 +458,12 @@ class Manifest(Contract):
     lineage: dict[str, Any]
     #: Only of detectors. Versions that were published before self-tests existed have none.
     golden: GoldenTest | None = None
+
+    @property
+    def client_means(self) -> tuple[str, ...]:
+        """Return those of its metrics that are means over clients. In earlier versions, all of a trainer in a deployment."""
+        has_trainer = any(file.name == keys.TRAINER_FILE for file in self.files)
+        return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if has_trainer else ()))
 
 
 class ServedPointer(Contract):

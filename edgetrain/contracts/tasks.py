@@ -373,6 +373,11 @@ class TaskSpec(Contract):
         return tuple(name for name in self.metrics if SHORT_METRICS.get(name, name) not in METRICS)
 
     @property
+    def evaluated(self) -> tuple[str, ...]:
+        """Return the metrics, with the loss, whose values a trainer's `evaluate` returns. Over several clients they are means."""
+        return () if self.trainer is None else ("loss", *self.metrics)
+
+    @property
     def parameters(self) -> int:
         """Return the number of trainable parameters."""
         return sum(tensor.size for tensor in self.weights)

@@ -114,6 +114,11 @@ class RunFacts:
         return next((round_ for round_ in reversed(self.rounds) if round_.metrics), None)
 
     @property
+    def client_means(self) -> tuple[str, ...]:
+        """Return the metrics that are means over clients."""
+        return self.record.means_among(("loss", *self.spec.metrics))
+
+    @property
     def verdict(self) -> Verdict | None:
         """Return how good a detector is, once the run has succeeded."""
         if self.last is None or self.row.status != "SUCCEEDED":

@@ -1,9 +1,10 @@
 """Compare several runs in one HTML file: their curves in one chart, and the differences between them."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from edgetrain.contracts import metric_of
+from edgetrain.contracts.metrics import means_words
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.redaction import redact_run
 from edgetrain.reporting import numbers, prices
@@ -51,15 +52,16 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
     metrics = numbers.metrics_in(round_.metrics for run in runs for round_ in run.rounds)
     charts = []
     for index, name in enumerate(metrics):
-        by_round = [Line(run.run_id, _points(run, name)) for run in runs]
+        by_round = [Line(_named(run, [name]), _points(run, name)) for run in runs]
         by_examples = [
-            Line(run.run_id, [] if run.is_private or not run.data.clients else _by_examples(run, name)) for run in runs
+            Line(_named(run, [name]), [] if run.is_private or not run.data.clients else _by_examples(run, name))
+            for run in runs
         ]
         charts.append(draw(_chart(name, by_round, "round"), f"chart-{index}"))
         charts.append(draw(_chart(name, by_examples, PASSES), f"chart-{index}-passes"))
     rows = [
         [
-            run.run_id,
+            _named(run, round_.metrics),
             round_.number,
             *(numbers.metric(name, round_.metrics.get(name), round_.metrics_deviation) for name in metrics),
         ]
@@ -72,6 +74,11 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
         element("div", charts, class_="charts pairs"),
         folded("Table of the curves", table("Metrics after rounds", ["run", "round", *metrics], rows)),
     )
+
+
+def _named(run: RunFacts, metrics: Iterable[str]) -> str:
+    """Return a run's id for a line or a row with these metrics, of which some may be means over clients only in this run."""
+    return run.run_id + means_words(metrics, run.client_means)
 
 
 def _points(run: RunFacts, name: str) -> list[Point]:
@@ -110,7 +117,7 @@ def _results(runs: Sequence[RunFacts]) -> Markup:
         last = {} if run.last is None else run.last.metrics
         rows.append(
             [
-                run.run_id,
+                _named(run, last),
                 element("ul", badges(run), class_="badges"),
                 f"{len(run.rounds)} of {run.record.input.rounds}",
                 *(

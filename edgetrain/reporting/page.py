@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from edgetrain import __version__
-from edgetrain.contracts.metrics import noise_words
+from edgetrain.contracts.metrics import heading_of, noise_words
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.redaction import redact_run
@@ -155,7 +155,10 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     last = facts.last
     metrics = {} if last is None else last.metrics
     rounds = "" if last is None else f"after round {last.number}{noise_words(last.metrics_deviation)}"
-    shown = [(name, numbers.metric(name, metrics[name]), rounds) for name in numbers.metrics_in([metrics])]
+    shown = [
+        (heading_of(name, facts.client_means), numbers.metric(name, metrics[name]), rounds)
+        for name in numbers.metrics_in([metrics])
+    ]
     taken = sum(round_.accepted for round_ in facts.rounds)
     refused = facts.refused
     time = ("time", numbers.duration(facts.seconds), f"of {numbers.counted(len(facts.rounds), 'round')}")

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from edgetrain.contracts import Refusal, metric_of
-from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.contracts.metrics import CONSTANT_AP50, heading_of, means_words
 from edgetrain.history.facts import Participation, RoundFacts, RunFacts
 from edgetrain.reporting import numbers
 from edgetrain.reporting.bars import MOST_BARS, Bars, draw_bars
@@ -16,6 +16,10 @@ from edgetrain.reporting.markup import Markup, element, facts_list, folded, tabl
 MOST_ROUNDS: Final = 250
 MOST_CLIENTS: Final = 250
 MOST_REFUSALS: Final = 100
+MEANS: Final = (
+    "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. For an F1 score or an AUC, "
+    "it differs from the value for all test examples together, which a trainer gets by returning its answers from predict."
+)
 
 
 def section(identity: str, heading: str, *children: object) -> Markup:
@@ -25,19 +29,20 @@ def section(identity: str, heading: str, *children: object) -> Markup:
 
 def learning(facts: RunFacts) -> Markup:
     """Build the section with the global model's metrics after each round, and the clients' own losses."""
-    rounds = facts.rounds
+    rounds, means = facts.rounds, facts.client_means
     if facts.record.origins is not None and facts.record.origins.metrics != "public":
         why = next(condition.why for condition in facts.conditions if condition.name == "metrics")
-        scores = "" if facts.last is None else f"After round {facts.last.number}: {_scores(facts.last)}. "
+        scores = "" if facts.last is None else f"After round {facts.last.number}: {_scores(facts.last, means)}. "
         return section("learning", "Training results", element("p", scores + why, class_="lead"))
     metrics = [name for name in numbers.metrics_in(round_.metrics for round_ in rounds) if name != "loss"]
     charts = [
-        draw(_metric_chart(name, rounds, _test_data(facts)), f"chart-{index}")
+        draw(_metric_chart(name, rounds, _test_data(facts), means), f"chart-{index}")
         for index, name in enumerate(metrics)
         if name != CONSTANT_AP50
     ]
-    charts.append(draw(_loss_chart(rounds, _test_data(facts)), "chart-loss"))
-    columns = ["round", *metrics, "loss", "training loss", "clients", "refused", "examples", "rate", "seconds"]
+    charts.append(draw(_loss_chart(rounds, _test_data(facts), means), "chart-loss"))
+    headings = [heading_of(name, means) for name in (*metrics, "loss")]
+    columns = ["round", *headings, "training loss", "clients", "refused", "examples", "rate", "seconds"]
     rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MOST_ROUNDS)]
     if facts.is_private:  # only the metrics
         columns, rows = columns[: len(metrics) + 2], [row[: len(metrics) + 2] for row in rows]
@@ -45,6 +50,7 @@ def learning(facts: RunFacts) -> Markup:
         "learning",
         "Training results",
         element("p", _learned(facts), class_="lead"),
+        element("p", MEANS, class_="note") if set(means) - {"loss"} else None,
         element("div", charts, class_="charts"),
         folded(
             "Table of the rounds",
@@ -65,9 +71,9 @@ def _learned(facts: RunFacts) -> str:
         why = next(reasons, None)
         return "No round has been evaluated yet." if why is None else f"There are no metrics: {why}."
     if last.has_reported_metrics:
-        return f"After round {last.number}: {_scores(last)}, on {_test_data(facts)}, as they have reported it."
+        return f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, as they have reported it."
     examples = "" if facts.is_private else f"{numbers.counted(facts.data.test_examples, 'example')} in "
-    return f"After round {last.number}: {_scores(last)}, on {examples}the test set."
+    return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}the test set."
 
 
 def _test_data(facts: RunFacts) -> str:
@@ -78,29 +84,30 @@ def _test_data(facts: RunFacts) -> str:
     return f"the {'sites' if facts.record.input.sites else 'devices'}' own test sets{noise}"
 
 
-def _scores(round_: RoundFacts) -> str:
+def _scores(round_: RoundFacts, means: Sequence[str]) -> str:
     names = numbers.metrics_in([round_.metrics])
-    return ", ".join(f"{name} {numbers.metric(name, round_.metrics[name], round_.metrics_deviation)}" for name in names)
+    scores = (f"{name} {numbers.metric(name, round_.metrics[name], round_.metrics_deviation)}" for name in names)
+    return ", ".join(scores) + means_words(names, means)
 
 
-def _metric_chart(name: str, rounds: Sequence[RoundFacts], test_data: str) -> Chart:
+def _metric_chart(name: str, rounds: Sequence[RoundFacts], test_data: str, means: Sequence[str]) -> Chart:
     points, constant = (
         [(round_.number, round_.metrics[of]) for round_ in rounds if of in round_.metrics]
         for of in (name, CONSTANT_AP50)
     )
     return Chart(
-        title=metric_of(name).title,
+        title=metric_of(name).title + means_words([name], means),
         description=f"{name} of the global model on {test_data} after each round. {_course(points, name)}",
         lines=[Line("test set", points), *([Line("constant box", constant)] if constant and name == "ap50" else [])],
         percent=metric_of(name).is_share,
     )
 
 
-def _loss_chart(rounds: Sequence[RoundFacts], test_data: str) -> Chart:
+def _loss_chart(rounds: Sequence[RoundFacts], test_data: str, means: Sequence[str]) -> Chart:
     held_out = [(round_.number, round_.metrics["loss"]) for round_ in rounds if "loss" in round_.metrics]
     training = [(round_.number, round_.train_loss) for round_ in rounds if round_.train_loss is not None]
     return Chart(
-        title="Loss",
+        title="Loss" + means_words(["loss"], means),
         description=f"Loss of the global model on {test_data} after each round, and the mean training loss of the round's clients. "
         f"On {test_data}: {_course(held_out, 'loss')}",
         lines=[Line("test set", held_out), *([Line("clients, during training", training)] if training else [])],

@@ -3,6 +3,7 @@
 from collections import Counter
 
 from edgetrain.contracts import SiteNeeds
+from edgetrain.contracts.metrics import means_words
 from edgetrain.history.facts import RunFacts
 from edgetrain.reporting import numbers
 from edgetrain.reporting.markup import Markup, element, table
@@ -37,7 +38,7 @@ def sites(facts: RunFacts) -> Markup | None:
     if last is not None and last.metrics:
         rows.append(
             [
-                element("strong", "together"),
+                element("strong", "together" + means_words(metrics, facts.client_means)),
                 "",
                 *(numbers.metric(name, last.metrics.get(name), last.deviation) for name in metrics),
                 "",

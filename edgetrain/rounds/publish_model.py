@@ -20,7 +20,7 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.detectors import DOUBT_SCORE
-from edgetrain.contracts.metrics import METRICS_DEVIATION
+from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION
 from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.privacy.example_origins import example_lineage
@@ -52,7 +52,8 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     files = _files(stores, run, _weights(stores, run, last), min_score)
     measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
     quality = None if measured is None else measured.quality
-    lineage = example_lineage(_lineage(run, last, files, doubt_score, quality), run, last.closed.round)
+    metrics = last.metrics or reported.metrics
+    lineage = example_lineage(_lineage(run, last, files, doubt_score, quality, metrics), run, last.closed.round)
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     version = stores.state_table.claim_version(run.task, owner)
@@ -61,7 +62,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
         version=version,
         created_at=datetime.fromtimestamp(clock(), UTC).isoformat(timespec="milliseconds"),
         files=tuple(_store(stores, run.task, version, name, body) for name, body in files.items()),
-        metrics=last.metrics or reported.metrics,
+        metrics=metrics,
         lineage=lineage,
     )
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
@@ -144,7 +145,12 @@ def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes)
 
 
 def _lineage(
-    run: RunRecord, last: EvaluatedRound, files: Iterable[str], doubt_score: float | None, quality: Quality | None
+    run: RunRecord,
+    last: EvaluatedRound,
+    files: Iterable[str],
+    doubt_score: float | None,
+    quality: Quality | None,
+    metrics: Iterable[str],
 ) -> dict[str, Any]:
     base, privacy = run.input.base_version, last.closed.privacy
     lineage = {
@@ -158,6 +164,7 @@ def _lineage(
         **({} if base is None else {"base_version": base}),
         **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
         **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
+        **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
         **lineage_of(quality),
     }
     if privacy is None:

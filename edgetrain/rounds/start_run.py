@@ -106,6 +106,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         body = read_verified(stores.models, weights.key, weights.sha256)
         initial_sha256 = hashlib.sha256(_with_auxiliary(body, spec.exchanged(client))).hexdigest()
     may_ask = run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
+    is_pooled = stores.is_simulated and not spec.reads_own_data  # the examples of all clients are one test set
     return RunRecord(
         run_id=run_id,
         task=run_input.task,
@@ -124,6 +125,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
+        client_means=None if spec.trainer is None else () if is_pooled else spec.evaluated,
         origins=checked.origins,
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,

@@ -83,6 +83,7 @@ test("describes a version's metrics and origin", () => {
     created_at: "",
     files: [],
     metrics,
+    client_means: [],
     lineage: {},
     shown,
     epsilon: null,
@@ -91,6 +92,7 @@ test("describes a version's metrics and origin", () => {
     privacy: [],
   };
   expect(metricsOf(version).flat()).toEqual(["accuracy", "95.6\u00a0%", "loss", "0.13"]);
+  expect(metricsOf({ ...version, client_means: ["loss"] })[1]).toEqual(["loss (mean over clients)", "0.13"]);
   const lineages = [{ run_id: "monday", round: 15, base_version: 1 }, { training_id: "t-1" }, {}];
   expect(lineages.map((lineage) => originOf({ ...version, lineage }))).toEqual([
     { run: "monday", words: "15 federated rounds, from version 1" },

@@ -262,6 +262,17 @@ test("an error metric has its own unit and chart, and each run keeps its line in
   ]);
 });
 
+test("a mean over clients is called so in its chart, also if only some runs have one", async () => {
+  const shown = { name: "accuracy", title: "Accuracy (mean over clients)", is_share: true, is_error: false };
+  const means = await roundsOf({ ...round(1, 0.5), shown, client_means: ["loss", "accuracy"] });
+  const titles = (...all: (readonly Round[])[]) => curvesOf(all).map(({ metric }) => metric.title);
+  expect(titles(means)).toEqual(["Accuracy (mean over clients)", "Loss (mean over clients)"]);
+  expect(titles(means, await roundsOf(round(1, 0.5)))).toEqual([
+    "Accuracy (some are means over clients)",
+    "Loss (some are means over clients)",
+  ]);
+});
+
 const DETAILS: Details = {
   run_id: "first",
   task: "digits",

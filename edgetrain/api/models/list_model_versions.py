@@ -38,15 +38,16 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
 
 def _version(manifest: Manifest, names_sites: bool) -> Version:
     """Return the public part of a manifest: everything except where the files are stored, and perhaps the names of sites."""
-    audience = audience_of(manifest)
+    audience, means = audience_of(manifest), manifest.client_means
     return Version(
         version=manifest.version,
         created_at=manifest.created_at,
         files=tuple(VersionFile(name=file.name, sha256=file.sha256, size=file.size) for file in manifest.files),
         metrics=manifest.metrics,
+        client_means=means,
         lineage=manifest.lineage if names_sites else public_lineage(manifest.lineage),
         privacy=conditions_of(manifest),
-        shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION)) if manifest.metrics else None,
+        shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), means) if manifest.metrics else None,
         epsilon=_epsilon(manifest.lineage),
         audience=audience if names_sites else public_audience(audience),
         verdict=verdict_on(manifest),

@@ -7,6 +7,7 @@ from pydantic import Field
 from edgetrain import limits
 from edgetrain.contracts import ClientKind, ClientSettings, Contract, Identifier, RoundNumber, RunPromotion
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Verdict
 
 ByKind = dict[ClientKind, Annotated[int, Field(ge=0)]]
@@ -111,6 +112,7 @@ class WatchedRound(Contract):
     )
     refused: tuple[RefusedUpdates, ...]
     metrics: dict[str, float] = Field(description="Metrics of the round's model on the test set, or as `reported`.")
+    client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
     reported: ReportedMetrics | None = Field(
         default=None, description="Null unless `metrics` come from sites or devices."
     )

@@ -2,7 +2,7 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from functools import lru_cache
@@ -25,7 +25,7 @@ from edgetrain.api.runs.messages import (
 from edgetrain.api.runs.reasons import reason_of
 from edgetrain.api.runs.waiting import waiting_of
 from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RunRow, metric_of
-from edgetrain.contracts.metrics import noise_words
+from edgetrain.contracts.metrics import means_words, noise_words
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.privacy.site_names import public_reason
@@ -109,13 +109,15 @@ class WatchedRounds:
         if summary is None:
             return None
         fields, model = set(Spread.model_fields), summary.model_privacy
+        means = self._history.record(run_id).means_among(summary.metrics)
         return WatchedRound(
             round=number,
             updates=dict(summary.updates),
             refused=by_reason(summary.refused),
             metrics=dict(summary.metrics),
+            client_means=means,
             reported=self._reported(run_id, summary.reported if summary.has_reported_metrics else None),
-            shown=shown_of(summary.metrics, summary.metrics_deviation),
+            shown=shown_of(summary.metrics, summary.metrics_deviation, means),
             spread={metric: Spread(**spread.model_dump(include=fields)) for metric, spread in summary.spread.items()},
             seconds=summary.seconds,
             is_private=summary.is_private,
@@ -168,11 +170,13 @@ class WatchedRounds:
         return "training" if self._records.find(keys.sealed_round(run_id, number)) is None else "summing"
 
 
-def shown_of(metrics: Iterable[str], deviation: float | None = None) -> ShownMetric:
-    """Return the task's first metric; the loss if it has no other. Its title names the `deviation` of its noise."""
+def shown_of(metrics: Iterable[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
+    """Return the task's first metric; the loss if it has no other. Its title names the `deviation` of its noise, and `means`."""
     name = next((metric for metric in metrics if metric != "loss"), "loss")
     metric = metric_of(name)
-    return ShownMetric(name=name, **asdict(metric) | {"title": metric.title + noise_words(deviation)})
+    return ShownMetric(
+        name=name, **asdict(metric) | {"title": metric.title + noise_words(deviation) + means_words([name], means)}
+    )
 
 
 def by_reason(refusals: Iterable[Refusal]) -> tuple[RefusedUpdates, ...]:

@@ -58,7 +58,7 @@ def list_(
             version.task,
             version.version,
             version.created_at,
-            scores.listed(version.metrics, version.lineage.get(METRICS_DEVIATION)),
+            scores.listed(version.metrics, version.lineage.get(METRICS_DEVIATION), version.client_means),
             version.lineage.get("run_id") or version.lineage.get("source"),
             ", ".join(["live"] * version.is_live + ["poor"] * bool(version.verdict and version.verdict.is_poor)),
         )
@@ -84,6 +84,8 @@ def show(
     as_json: bool,
 ) -> None:
     """Show a version: its metrics, its origin and its files."""
+    from edgetrain.contracts.metrics import CLIENT_MEANS, heading_of
+
     document = deployment.models.show(task, version)
     if as_json:
         console.emit(document)
@@ -91,11 +93,11 @@ def show(
     facts = [
         ("model", f"{document.task} version {document.version}"),
         ("published", document.created_at),
-        *((name, scores.decimal(value)) for name, value in document.metrics.items()),
+        *((heading_of(name, document.client_means), scores.decimal(value)) for name, value in document.metrics.items()),
         *(
             (name, _lineage_value(name, value))
             for name, value in document.lineage.items()
-            if name not in ("privacy", "example_uses", "quality")
+            if name not in ("privacy", "example_uses", "quality", CLIENT_MEANS)
         ),
     ]
     console.table(("", ""), facts)

@@ -9,6 +9,7 @@ from edgetrain.cli.display.following import (
     cells_of,
     columns_of,
     follow_started,
+    means_remarks,
     measured_words,
     note_privacy,
     personal_words,
@@ -119,6 +120,8 @@ def _show(document: "RunDocument") -> None:
     if document.rounds:
         columns = columns_of(document.rounds)
         console.table(columns, [cells_of(round_) for round_ in document.rounds], right=columns)
+    for remark in means_remarks(document.rounds):
+        console.result(remark)
     if (measured := measured_words(document)) is not None:
         console.note(measured)
     note_verdict(document.model.verdict)

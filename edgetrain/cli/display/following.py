@@ -136,7 +136,8 @@ def picture(look: "RunProgress", bar: "Progress", *, lines: int | None = None) -
 
     refused: list[Refused] = [one for round_ in look.done for one in round_.refused]
     refused += look.live.refused if look.live else ()
-    causes = [Text(str(cause), "dim") for cause in (*causes_of(refused), *metrics_remarks(look.done[-1:]))]
+    remarks = (*means_remarks(look.done), *causes_of(refused), *metrics_remarks(look.done[-1:]))
+    causes = [Text(str(cause), "dim") for cause in remarks]
     return Group(rounds_table(look, lines=lines), *causes, bar.get_renderable())
 
 
@@ -185,6 +186,14 @@ def columns_of(rounds: "Sequence[RoundDocument]") -> tuple[str, ...]:
     return tuple(name if column == SCORE else column for column in COLUMNS)
 
 
+def means_remarks(rounds: "Sequence[RoundDocument]") -> list[str]:
+    """Return the line below a table of finished rounds that says which of its columns are means over clients, if any are."""
+    from edgetrain.contracts.metrics import means_words
+
+    means = [name for name in columns_of(rounds) if any(name in round_.client_means for round_ in rounds)]
+    return [", ".join(means) + means_words(means, means)] if means else []
+
+
 def cells_of(round_: "RoundDocument") -> tuple[str, ...]:
     """Return the table cells of a finished round."""
     score = score_of(round_)
@@ -228,6 +237,8 @@ def personal_words(document: "RunDocument") -> str | None:
 
 def line_of(round_: "RoundDocument", rounds: int | None) -> str:
     """Describe a finished round in one line."""
+    from edgetrain.contracts.metrics import means_words
+
     parts = [
         f"round {round_.round}" + ("" if rounds is None else f"/{rounds}") + ":",
         f"{len(round_.updates)} trained,",
@@ -237,6 +248,8 @@ def line_of(round_: "RoundDocument", rounds: int | None) -> str:
     parts += [] if round_.loss is None else [f"loss {scores.decimal(round_.loss)},"]
     score = score_of(round_)
     parts += [f"{score[0]} {scores.shown(*score, round_.metrics_deviation)},"] if score else []
+    shown = ["loss"] * (round_.loss is not None) + ([score[0]] if score else [])
+    parts[-1] = f"{parts[-1].removesuffix(',')}{means_words(shown, round_.client_means)},"
     own = personal_score(round_)
     parts += [f"own models {scores.shown(own[0], own[1])},"] if own else []
     return " ".join([*parts, f"{round_.seconds:.1f} s"])
@@ -254,7 +267,8 @@ def closing_words(document: "RunDocument") -> str:
         has_budget = document.input.budget_dollars is not None
         why = "another round would exceed the budget" if has_budget and not reached else "target reached"
         rounds += f" of {document.input.rounds} ({why})"
-    scored = scores.listed(document.model.metrics or {}, document.rounds[-1].metrics_deviation if count else None)
+    deviation = document.rounds[-1].metrics_deviation if count else None
+    scored = scores.listed(document.model.metrics or {}, deviation, document.model.client_means or ())
     model = f"model {document.model.task} version {document.model.version}"
     private = spent_privacy(document)
     result = f"run {document.run_id}: {rounds}, {model}" + (f" ({scored})" if scored else "")

@@ -1,6 +1,6 @@
 """Formats metrics for the terminal."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -27,10 +27,12 @@ def decimal(value: float | None) -> str:
     return f"{value:.4f}"
 
 
-def listed(metrics: Mapping[str, float], deviation: float | None = None) -> str:
-    """Return metrics with their values: `loss 0.2526, accuracy 0.9500`. `deviation` is that of their noise."""
+def listed(metrics: Mapping[str, float], deviation: float | None = None, means: Collection[str] = ()) -> str:
+    """Return metrics with their values: `loss 0.2526, accuracy 0.9500`. `deviation` is that of their noise; some may be `means`."""
+    from edgetrain.contracts.metrics import means_words
+
     noise = "" if deviation is None else f" with noise of ± {decimal(deviation)}"
-    return ", ".join(f"{name} {decimal(value)}{noise}" for name, value in metrics.items())
+    return ", ".join(f"{name} {decimal(value)}{noise}" for name, value in metrics.items()) + means_words(metrics, means)
 
 
 def words_of(privacy: "PrivacyPlan") -> str:

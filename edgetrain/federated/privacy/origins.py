@@ -23,6 +23,7 @@ from edgetrain.contracts import (
     VersionPrivacy,
     metric_of,
 )
+from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
 from edgetrain.contracts.quality import QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
 
@@ -34,6 +35,7 @@ PUBLISHED: Final = frozenset(
     {keys.WEIGHTS_FILE, keys.PROGRAM_FILE, keys.SPEC_FILE, keys.MODEL_FILE, keys.DETECTOR_FILE, keys.LICENSE_FILE}
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
+    | {CLIENT_MEANS}
 )
 #: Entries of a lineage that are measured on the test set, and that a private run has only if that is public.
 OF_PUBLIC_TEST: Final = frozenset({QUALITY})
@@ -168,7 +170,8 @@ def _metrics_origin(run_input: RunInput, index: DataIndex, spec: TaskSpec) -> Li
 
 def is_from_0_to_1(metric: str) -> bool:
     """Return whether useful values of a metric are from 0 to 1."""
-    return metric_of(metric).is_share or metric.endswith(("auc", "f1", "f1_score", "r2", "r2_score", "mean_io_u"))
+    is_score = metric in OVERLAPS or metric.endswith(("auc", "f1", "f1_score", "r2", "r2_score", "mean_io_u"))
+    return is_score or metric_of(metric).is_share
 
 
 def _inherited(base: Manifest | None) -> tuple[Uses, str | None]:

@@ -64,6 +64,11 @@ class Answers:
         return slice(1 if self.is_exclusive and self.raw.shape[1] == 2 else 0, None)
 
     @property
+    def foreground(self) -> slice:
+        """Return the labels that count for Dice and IoU: of classes all but the first, which is the background."""
+        return slice(int(self.is_exclusive), None)
+
+    @property
     def counts(self) -> Counts:
         """Return for each label its correct predictions, its examples and its predictions, [3, labels]."""
         return np.stack([(self.truth & self.chosen).sum(0), self.truth.sum(0), self.chosen.sum(0)]).astype(np.int64)
@@ -119,6 +124,16 @@ def mean_io_u(answers: Answers) -> float:
     For a class, the examples that belong to it and are predicted so are divided by those for which one of both holds.
     """
     return overlap_of(answers.counts)
+
+
+def dice(answers: Answers) -> float:
+    """Return Dice's coefficient, which is the F1 score of the pixels, averaged over the foreground's classes."""
+    return share_of(answers.counts[:, answers.foreground], of_truth=0.5, only_defined=answers.only_defined)
+
+
+def iou(answers: Answers) -> float:
+    """Return intersection over union, averaged over the foreground's classes."""
+    return overlap_of(answers.counts[:, answers.foreground], only_defined=answers.only_defined)
 
 
 def auc(answers: Answers) -> float:
@@ -196,6 +211,8 @@ CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
     "true_negatives": partial(_count, has=False, chosen=False),
     "false_negatives": partial(_count, has=True, chosen=False),
     "mean_io_u": mean_io_u,
+    "dice": dice,
+    "iou": iou,
     "binary_crossentropy": binary_crossentropy,
     "categorical_crossentropy": categorical_crossentropy,
     "sparse_categorical_crossentropy": categorical_crossentropy,
@@ -209,10 +226,10 @@ def _mean_share(answers: Answers, *, of_truth: float) -> float:
     return share_of(answers.counts[:, answers.counted], of_truth=of_truth, only_defined=answers.only_defined)
 
 
-def overlap_of(counts: Counts) -> float:
+def overlap_of(counts: Counts, *, only_defined: bool = True) -> float:
     """Return the mean intersection over union for `Answers.counts`."""
     right, true, chosen = counts[:, counts.any(0)]
-    return mean_of(right / (true + chosen - right), 0.0, only_defined=True)
+    return mean_of(right / (true + chosen - right), 0.0, only_defined=only_defined)
 
 
 def share_of(counts: Counts, *, of_truth: float, only_defined: bool) -> float:

@@ -103,6 +103,7 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         return _mean_part(metric), _mean
     name, width = SHORT_METRICS.get(metric, metric), len(spec.labels)
     first = int(spec.kind == "classification" and width == len(("no", "yes")))  # see `Answers.counted`
+    foreground = slice(int(spec.kind == "classification"), None)  # see `Answers.foreground`
     by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)
     pooled = Part("pooled labels", _count_pooled, 4)
     ranks = Part("pooled ranks", lambda sample, bins: _count_ranks(sample.classes.pooled, bins), histograms=2)
@@ -112,6 +113,8 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         **{cell: (pooled, partial(_cell, factors)) for cell, factors in CELLS.items()},
         **{one: (Part("moments", _count_moments, 5 * WIDTH * width), partial(_of_moments, one)) for one in OF_VARIANCE},
         "mean_io_u": (by_label, lambda sums, *_: overlap_of(sums.reshape(3, -1))),
+        "dice": (by_label, partial(_share, SHARES["f1_score"], foreground, 0)),
+        "iou": (by_label, partial(_overlap, foreground)),
         "auc": (
             Part("ranks", lambda sample, bins: _count_ranks(sample.classes, bins), histograms=2 * (width - first)),
             partial(_auc, width - first),
@@ -166,6 +169,10 @@ def _count_pooled(sample: Sample, _: int) -> Counts:
 
 def _share(of_truth: float, counted: slice, begin: int, sums: Counts, _: int, only_defined: bool) -> float:
     return share_of(sums[begin:].reshape(3, -1)[:, counted], of_truth=of_truth, only_defined=only_defined)
+
+
+def _overlap(counted: slice, sums: Counts, _: int, only_defined: bool) -> float:
+    return overlap_of(sums.reshape(3, -1)[:, counted], only_defined=only_defined)
 
 
 def _cell(factors: tuple[int, ...], sums: Counts, *_: int) -> float:

@@ -6,6 +6,7 @@ from pydantic import Field
 
 from edgetrain.contracts import FileEntry, Manifest, PrivacyCondition, Sha256
 from edgetrain.contracts.base import Document
+from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Verdict
 from edgetrain.detection.verdicts import verdict_on
 
@@ -20,6 +21,7 @@ class ModelVersion(Document):
     version: int
     created_at: str
     metrics: dict[str, float]
+    client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
     lineage: dict[str, Any]
     files: tuple[FileEntry, ...]
     privacy: tuple[PrivacyCondition, ...] = Field(
@@ -31,9 +33,8 @@ class ModelVersion(Document):
     @classmethod
     def of(cls, manifest: Manifest, privacy: tuple[PrivacyCondition, ...] = ()) -> Self:
         """Convert a manifest, without its format and the fields for devices."""
-        return cls.model_validate(
-            {**manifest.model_dump(exclude={"format", "golden"}), "privacy": privacy, "verdict": verdict_on(manifest)}
-        )
+        derived = {"client_means": manifest.client_means, "privacy": privacy, "verdict": verdict_on(manifest)}
+        return cls.model_validate(manifest.model_dump(exclude={"format", "golden"}) | derived)
 
 
 class ModelsDocument(Document):

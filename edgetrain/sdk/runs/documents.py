@@ -22,6 +22,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Verdict
 
 
@@ -54,6 +55,7 @@ class RoundDocument(Document):
     metrics: dict[str, float] = Field(
         description="Metrics of the next global model on the test set; empty before the evaluation."
     )
+    client_means: tuple[str, ...] = Field(default=(), description=ABOUT_MEANS)
     client_metrics: dict[str, MetricSpread] = Field(
         description="Each metric over the clients' own test sets (`evaluation_clients`); empty if no client evaluates."
     )
@@ -112,6 +114,7 @@ class ModelDocument(Document):
     key: str | None = Field(default=None, description="Key of the weights, in ModelsBucket.")
     sha256: Sha256 | None = Field(default=None, description="SHA-256 of the weights.")
     metrics: dict[str, float] | None = None
+    client_means: tuple[str, ...] | None = Field(default=None, description=ABOUT_MEANS)
     promotion: RunPromotion | None = Field(
         default=None,
         exclude_if=lambda promotion: promotion is None,

@@ -9,6 +9,8 @@ import numpy.typing as npt
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
+from edgetrain.contracts.metrics import means_words
+
 #: Rounds up to which each is marked with a dot.
 MARKED: Final = 30
 
@@ -22,8 +24,10 @@ class _Shown(Figure):
         return png.getvalue()
 
 
-def history_figure(history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequence[str], title: str) -> Figure:
-    """Return a figure with the first of `metrics` that the history has, and with the losses."""
+def history_figure(
+    history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequence[str], title: str, means: Sequence[str] = ()
+) -> Figure:
+    """Return a figure with the first of `metrics` that the history has, and with the losses. Some may be `means` over clients."""
     panels = {name: {"test set": history[name]} for name in [name for name in metrics if name in history][:1]}
     for name, lines in panels.items():
         of_clients = {
@@ -44,7 +48,7 @@ def history_figure(history: Mapping[str, npt.NDArray[np.float64]], metrics: Sequ
                 marker="o" if np.isfinite(line).sum() <= MARKED else "",
                 label=label,
             )
-        axes.set(xlabel="round", ylabel=name.replace("_", " "))
+        axes.set(xlabel="round", ylabel=name.replace("_", " ") + means_words([name], means))
         axes.xaxis.set_major_locator(MaxNLocator(integer=True, min_n_ticks=1))
         axes.grid(color="#e6e6e6")
         axes.spines[["top", "right"]].set_visible(False)

@@ -154,7 +154,7 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         input=record.input,
         client=record.client,
         statistics=() if spec is None else spec.exchanged(record.client).statistics,
-        model=_model(federation, state.row),
+        model=_model(federation, record, state.row),
         rounds=tuple(read_rounds(state.row.rounds, read_round)),
         privacy=_conditions(federation, record),
         site_needs=record.site_needs,
@@ -177,6 +177,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
     return RoundDocument(
         round=summary.number,
         metrics=dict(summary.metrics),
+        client_means=run.means_among(summary.metrics),
         client_metrics=dict(summary.spread),
         personal_metrics=dict(summary.personal_spread),
         accuracy=summary.metrics.get("accuracy"),
@@ -206,7 +207,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
     )
 
 
-def _model(federation: Federation, row: RunRow) -> ModelDocument:
+def _model(federation: Federation, run: RunRecord, row: RunRow) -> ModelDocument:
     if row.model_version is None:
         return ModelDocument(task=row.task)
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
@@ -222,6 +223,7 @@ def _model(federation: Federation, row: RunRow) -> ModelDocument:
         key=weights.key,
         sha256=weights.sha256,
         metrics=manifest.metrics,
+        client_means=run.means_among(manifest.metrics),
         promotion=row.promotion,
         verdict=verdict,
     )

@@ -12,6 +12,7 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.metrics import means_words
 from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.errors import ExtraMissing, UsageError
@@ -56,7 +57,10 @@ class Result:
         self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
 
     def __repr__(self) -> str:
-        metrics = ", ".join(f"{name} {value:.4g}" for name, value in self.run.rounds[-1].metrics.items())
+        last = self.run.rounds[-1].metrics
+        metrics = ", ".join(f"{name} {value:.4g}" for name, value in last.items()) + means_words(
+            last, self.client_means
+        )
         return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds: {metrics}>"
 
     @property
@@ -64,7 +68,7 @@ class Result:
         """Each metric of the test set, the clients' `train_loss` and the `seconds`, as arrays by round. NaN: not measured.
 
         A personalised run also has `personal_` and `global_` before a metric's name: the means over the clients' own test sets, of their
-        own models and of the global one.
+        own models and of the global one. `client_means` names the metrics that are only means over clients.
         """
         rounds = self.run.rounds
         names = dict.fromkeys(name for round_ in reversed(rounds) for name in round_.metrics)
@@ -79,6 +83,11 @@ class Result:
                 )
         losses = [np.nan if round_.train_loss is None else round_.train_loss for round_ in rounds]
         return {**metrics, "train_loss": np.array(losses), "seconds": np.array([round_.seconds for round_ in rounds])}
+
+    @property
+    def client_means(self) -> tuple[str, ...]:
+        """The metrics in `history` that are means over clients of what a trainer's `evaluate` has returned."""
+        return tuple(dict.fromkeys(name for round_ in self.run.rounds for name in round_.client_means))
 
     @property
     def verdict(self) -> Verdict | None:
@@ -173,7 +182,7 @@ class Result:
             from edgetrain.sdk.runs.history_plot import history_figure
         except ModuleNotFoundError as error:
             raise ExtraMissing(f"a plot needs {error.name}, which is not installed: {install_command()}") from error
-        figure = history_figure(self.history, self._spec.metrics, self.run.run_id)
+        figure = history_figure(self.history, self._spec.metrics, self.run.run_id, self.client_means)
         try:
             if path is not None:
                 figure.savefig(from_home(path), dpi=150)

@@ -14,6 +14,7 @@ import tensorflow as tf
 from keras import tree
 
 from edgetrain.contracts import METRICS, SHORT_METRICS, find_metric
+from edgetrain.contracts.metrics import OVERLAPS
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.metrics.class_metrics import TOP
 from edgetrain.runtime.metrics.task_metrics import can_measure, measured
@@ -84,7 +85,7 @@ def _resolved(given: Any) -> Any:
 def _equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | None:
     """Return the name of Edgetrain's metric that has the same values, or None."""
     named = wrapped_function(metric) if type(metric) is keras.metrics.MeanMetricWrapper else type(metric)
-    name = metric_named(getattr(named, "__name__", ""))
+    name = _keras_named(getattr(named, "__name__", ""))
     if name is None or not named.__module__.startswith("keras.") or not can_measure(outputs.kind, name):
         return None
     fresh = (
@@ -117,6 +118,12 @@ def _equal_metric(metric: Any, outputs: Outputs, ending: str | None) -> str | No
         ),
         None,
     )
+
+
+def _keras_named(name: str) -> str | None:
+    """Return the name of Edgetrain's metric that is meant to be Keras's of this name, or None."""
+    ours = metric_named(name)
+    return None if ours in OVERLAPS else ours
 
 
 def _has_defaults(metric: Any) -> bool:
@@ -162,6 +169,6 @@ def _own_name(metric: Any, output: str) -> str:
     name = re.sub(r"\W+", "_", f"{output}_{metric.name}").strip("_").lower()
     if find_metric(name) is not None and metric_named(name) is None:
         return name
-    known = find_metric(metric_named(type(metric).__name__) or metric_named(metric.name) or "")
+    known = find_metric(_keras_named(type(metric).__name__) or _keras_named(metric.name) or "")
     is_error = known.is_error if known else is_minimised(metric)
     return f"{name}_{'error' if is_error else 'share' if known and known.is_share else 'score'}"

@@ -112,6 +112,13 @@ def test_classes_have_scikit_learns_precision_and_recall(classes, name):
     assert CLASS_METRICS["f1_score" if name == "f1" else name](classes) == pytest.approx(found)
 
 
+@pytest.mark.parametrize(("name", "theirs"), [("dice", "f1_score"), ("iou", "jaccard_score")])
+def test_dice_and_iou_leave_out_the_background(classes, name, theirs):
+    others = range(1, classes.raw.shape[1])
+    found = getattr(sklearn_metrics, theirs)(classes.given, classes.raw.argmax(1), labels=others, average="macro")
+    assert CLASS_METRICS[name](classes) == pytest.approx(found)
+
+
 def test_classes_have_scikit_learns_auc(classes):
     chances = softmax(classes.logits)
     found = (

@@ -62,3 +62,10 @@ export function ago(time: string, now = new Date()): string {
     ? "just now"
     : new Intl.RelativeTimeFormat(LOCALE).format(-Math.floor(seconds / unit[1]), unit[0]);
 }
+
+/** Follows a metric that is a mean of the clients' own values, as in the API's titles. */
+export const MEAN = " (mean over clients)";
+
+export function headingOf(metric: string, isMean: boolean): string {
+  return isMean ? metric + MEAN : metric;
+}

@@ -16,7 +16,7 @@ import { beforeGoingLive, VERDICT_TITLE, verdictParagraphs } from "./verdict";
 import { metricsOf } from "./words";
 
 export function showDetails({ signal }: Screen, task: string, version: Version): Promise<void> {
-  const { quality: _, ...lineage } = version.lineage; // the verdict has it in words
+  const { quality: _, client_means: _means, ...lineage } = version.lineage; // the verdict and the metrics have them in words
   const parts = [
     ["Metrics", metricsOf(version)],
     ["Lineage", settingsOf(lineage)],

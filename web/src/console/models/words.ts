@@ -1,7 +1,7 @@
 /** Texts about models. (Error messages are in `failures.ts`.) */
 
 import { counted } from "../../page/words";
-import { measured, plain } from "../numbers";
+import { headingOf, measured, plain } from "../numbers";
 import type { Figure } from "../parts";
 import type { Model, Rollout, Version } from "./models";
 
@@ -58,10 +58,16 @@ export function usesOf({ endpoint, rollout }: Model, version: number): readonly 
 }
 
 /** Return the name and value of each metric, the main one first. */
-export function metricsOf({ metrics, shown }: Version): readonly (readonly [name: string, value: string])[] {
+export function metricsOf({
+  metrics,
+  shown,
+  client_means: means,
+}: Version): readonly (readonly [name: string, value: string])[] {
   const all = [...metrics].sort(([one], [other]) => Number(other === shown?.name) - Number(one === shown?.name));
   return all.map(([name, value]) =>
-    name === shown?.name ? [shown.title.toLowerCase(), measured(value, shown.is_share)] : [name, plain(value)],
+    name === shown?.name
+      ? [shown.title.toLowerCase(), measured(value, shown.is_share)]
+      : [headingOf(name, means.includes(name)), plain(value)],
   );
 }
 

@@ -2,7 +2,7 @@
 
 import { counted } from "../../page/words";
 import type { Line, Point } from "../chart";
-import { measured } from "../numbers";
+import { headingOf, MEAN, measured } from "../numbers";
 import type { Metric, Round } from "./runs";
 
 const LOSS: Metric = { name: "loss", title: "Loss", is_share: false };
@@ -16,21 +16,33 @@ export interface Curves {
 
 /** Return a chart for the main metric of each task, and one for the loss. A single run also gets its band and its epsilon. */
 export function curvesOf(runs: readonly (readonly Round[])[]): readonly Curves[] {
-  const own = runs.flatMap((rounds) => lastMeasured(rounds)?.shown ?? []);
-  // A title names the noise in one run's figure, which does not hold for the others in its chart.
-  const main = own.map((metric) =>
-    own.some(({ name, title }) => name === metric.name && title !== metric.title)
-      ? { ...metric, title: `${metric.title.split(" (noise")[0]} (some with noise)` }
-      : metric,
-  );
+  const last = runs.flatMap((rounds) => lastMeasured(rounds) ?? []);
+  const own = [
+    ...last.map(({ shown }) => shown),
+    ...last
+      .filter(({ metrics, shown }) => metrics.has(LOSS.name) && shown.name !== LOSS.name)
+      .map(({ client_means: means }) => ({ ...LOSS, title: headingOf(LOSS.title, means.includes(LOSS.name)) })),
+  ];
+  const main = own.map((metric) => ({ ...metric, title: commonTitle(own.filter(({ name }) => name === metric.name)) }));
   const isSingle = runs.length === 1;
-  const metrics = new Map([...main, LOSS, ...(isSingle ? [EPSILON] : [])].map((metric) => [metric.name, metric]));
+  const metrics = new Map([...main, ...(isSingle ? [EPSILON] : [])].map((metric) => [metric.name, metric]));
   return [...metrics.values()]
     .map((metric) => ({
       metric,
       lines: runs.map((rounds) => rounds.flatMap((round) => pointOf(round, metric, isSingle))),
     }))
     .filter(({ lines }) => lines.some((points) => points.length > 0));
+}
+
+/** Return the title of one metric of several runs. A remark about noise or a mean may hold only for some of them. */
+function commonTitle(metrics: readonly Metric[]): string {
+  const titles = [...new Set(metrics.map(({ title }) => title))];
+  const [first = ""] = titles;
+  const remarks = [
+    titles.some((title) => title.includes(" (noise")) && "some with noise",
+    titles.some((title) => title.includes(MEAN)) && "some are means over clients",
+  ];
+  return titles.length === 1 ? first : `${first.split(/ \((?:noise|mean)/)[0]} (${remarks.filter(Boolean).join(", ")})`;
 }
 
 /** Return the last round with metrics: devices may have measured only some. */
