@@ -54,7 +54,7 @@ nav:
       - docs/demonstrations.md
       - notebooks/README.md
       - examples/README.md
-  - Choose: [docs/frameworks.md, docs/tasks.md, docs/own_trainer.md, docs/costs.md, docs/status.md, docs/stability.md]
+  - Choose: [docs/frameworks.md, docs/tasks.md, docs/own_trainer.md, docs/flower.md, docs/costs.md, docs/status.md, docs/stability.md]
   - Federated training:
       - docs/runs.md
       - docs/simulation.md

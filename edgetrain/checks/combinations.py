@@ -13,6 +13,7 @@ from edgetrain.contracts import (
     RunInput,
     TaskSpec,
 )
+from edgetrain.contracts.trainers import remark_on_statistics
 from edgetrain.errors import EdgetrainError, InvalidRunInput, UsageError
 from edgetrain.federated.privacy.example_settings import uncovered_task
 
@@ -82,9 +83,11 @@ def _uncovered(run: Draft) -> str:
 
 def _local_statistics_of_trainer(run: Draft) -> str:
     why = "norm_statistics is 'local'" if run.input.privacy is None else "a private run sends no statistics"
+    statistics = () if run.spec is None else run.spec.statistics
+    remark = remark_on_statistics(statistics)
     return (
-        f"{why}, but {_trainer(run)}, whose {run.spec and run.spec.statistics[0]} Edgetrain cannot compute: expected a model without "
-        "such weights, as with GroupNorm in place of BatchNorm"
+        f"{why}, but {_trainer(run)}, whose {'statistics' if remark else statistics[0]} Edgetrain cannot compute: expected a model "
+        f"without such weights, as with GroupNorm in place of BatchNorm{remark and '. '}{remark}"
     )
 
 

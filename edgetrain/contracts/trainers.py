@@ -26,6 +26,8 @@ PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
     "seed": (),
     "round": (),
 }
+#: How many weights a sentence lists.
+SHOWN: Final = 9
 
 
 class TrainerSpec(Contract):
@@ -59,6 +61,17 @@ def without_arrays(task: str, what: str) -> str:
     return (
         f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate`, "
         "`edgetrain device train` or a site's policy (docs/trainer_data.md)"
+    )
+
+
+def remark_on_statistics(statistics: tuple[str, ...]) -> str:
+    """Return a sentence if weights that have only numbers as names are taken for statistics, and else an empty string."""
+    if not statistics or not all(map(str.isdecimal, statistics)):
+        return ""
+    shown = ", ".join(statistics[:SHOWN]) + (", ..." if len(statistics) > SHOWN else "")
+    return (
+        f"The weights have no names, and those at the positions {shown} are taken for statistics, such as BatchNorm's. If that is "
+        "wrong, list the right positions as `statistics = [...]` in the trainer's file."
     )
 
 

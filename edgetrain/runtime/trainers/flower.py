@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from edgetrain.runtime.trainers.arrays import Array, like
 from edgetrain.runtime.trainers.calls import Misused
+from edgetrain.runtime.trainers.nameless import numbered
 from edgetrain.runtime.trainers.parameters import FIRST, Parameter, parameters_of
 
 #: The entries of `fit`'s metrics that are taken as the training loss.
@@ -44,7 +45,7 @@ def from_flower(
 
     def initial_weights() -> Any:
         first = initial()
-        return {str(number): array for number, array in enumerate(first)} if isinstance(first, list | tuple) else first
+        return numbered(first) if isinstance(first, list | tuple) else first
 
     def train(weights: dict[str, Array], x: Array, y: Array, **settings: Any) -> Any:
         fit = _unwrapped(client(x, y, **{name: settings[name] for name in of_client})).fit

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain import keys
 from edgetrain.contracts import Contract, TaskSpec
+from edgetrain.contracts.trainers import remark_on_statistics
 from edgetrain.detection.centres import detector_of
 from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated import weights
@@ -49,7 +50,10 @@ def _program(task: Task, name: str, report: Progress, cache: Path | None) -> Bui
     """Build the task's Keras model. Return its program from `cache`, if that still equals the model, or else a new one."""
     if isinstance(task, TrainerTask):
         report(f"Clients get the code in {', '.join(sorted(task.code.files))}. Its hash is {task.code.sha256}.")
-        return trainer_program(task, INITIAL_SEED)
+        built = trainer_program(task, INITIAL_SEED)
+        if task.statistics is None and (remark := remark_on_statistics(built.spec.statistics)):
+            report(remark)
+        return built
     task = task.with_model(name)
     if cache is None:
         report("importing TensorFlow")

@@ -8,6 +8,7 @@ from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated import weights
 from edgetrain.runtime.trainers.arrays import as_float32, is_statistic
+from edgetrain.runtime.trainers.nameless import likely_statistics
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, program_id_of
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.trainer_file import TRAINER, TrainerTask
@@ -25,9 +26,10 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         if not array.size or not np.isfinite(array).all():
             what = "NaN, or a number beyond float32" if array.size else "no numbers"
             raise TaskInvalid(f"{file}: initial_weights returns {name} with {what}: leave it out")
-    if unknown := [name for name in task.statistics if name not in given]:
+    named = likely_statistics(given) if task.statistics is None else task.statistics
+    if unknown := [name for name in named if name not in given]:
         raise TaskInvalid(f"{file}: statistics has {unknown[0]!r}: expected names of initial_weights")
-    statistics = tuple(name for name, array in given.items() if name in task.statistics or is_statistic(name, array))
+    statistics = tuple(name for name, array in given.items() if name in named or is_statistic(name, array))
     if len(statistics) == len(given):
         raise TaskInvalid(f"{file}: initial_weights returns only whole numbers or statistics: expected floats to learn")
     dtypes = {name: array.dtype.name for name, array in given.items() if array.dtype != np.float32}

@@ -48,8 +48,8 @@ class TrainerTask(ShortTask):
     takes: ClassVar[tuple[str, ...]]
     #: Whether the file states that `train` takes steps of SGD.
     uses_sgd: ClassVar[bool]
-    #: The weights that the file itself names as statistics.
-    statistics: ClassVar[tuple[str, ...]]
+    #: The weights that the file itself names as statistics; None if it does not say.
+    statistics: ClassVar[tuple[str, ...] | None]
     #: The file's `export(weights, folder)`, if it has one.
     export: ClassVar[Callable[..., Any] | None]
 
@@ -156,7 +156,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "folder": full.parent,
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
-        "statistics": tuple(statistics) if isinstance(statistics, tuple | list) else (),
+        "statistics": tuple(map(str, statistics)) if isinstance(statistics, tuple | list) else None,
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
         "_build": staticmethod(module.initial_weights),
         "_load": staticmethod(seeded(0)(module.load)) if callable(defined.get("load")) else None,
