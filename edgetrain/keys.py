@@ -183,6 +183,11 @@ def program_file(task: str, program_id: str, name: str) -> str:
     return program_prefix(task, program_id) + name
 
 
+def trainer_file(task: str, sha256: str) -> str:
+    """Return the key of a file that a task's trainer names. All of the task's programs share it."""
+    return f"{PROGRAMS_PREFIX}{task}/files/{sha256}"
+
+
 def seeded_weights(task: str, program_id: str, seed: int) -> str:
     """Return the key of a program's initial weights that were drawn with another seed than the build's."""
     return program_file(task, program_id, f"weights-{seed}.safetensors")

@@ -119,6 +119,11 @@ class Ticket(RoundTerms):
     )
     spec: TaskFile = Field(description="The program's task.json: shapes, order of the weights, labels.")
     weights: TaskFile = Field(description="The global model at the start of the round, in safetensors format.")
+    files: tuple[TaskFile, ...] = Field(
+        default=(),
+        exclude_if=lambda files: not files,
+        description="The files that a trainer names. task.json has their paths.",
+    )
     strategy: TaskFile | None = optional("The Python file of a user's strategy that has a client side.")
     last_update: CountedUpdate | None = optional(
         "If clients keep state: this client's last update that has counted in the run."
@@ -243,6 +248,7 @@ class OpenRound(RoundTerms):
     program: StoredFile
     spec: StoredFile
     weights: StoredFile
+    files: tuple[StoredFile, ...] = Field(default=(), exclude_if=lambda files: not files)
     strategy: StoredFile | None = optional()
     #: Of a private run: the most rounds that one client may take part in.
     device_rounds: int | None = optional()

@@ -30,6 +30,13 @@ PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
 SHOWN: Final = 9
 
 
+class TrainerFile(Contract):
+    """The content of a file that a trainer names in its `files`."""
+
+    sha256: Sha256
+    size: int = Field(ge=0)
+
+
 class TrainerSpec(Contract):
     """A trainer's code, by the name of its main `file` and the hash that owners allow.
 
@@ -43,7 +50,20 @@ class TrainerSpec(Contract):
     takes: tuple[str, ...] = ()
     uses_sgd: bool = False
     dtypes: dict[str, str] = Field(default_factory=dict)
+    #: What is delivered with the code, by its path in the code's folder. The hash covers it.
+    files: dict[str, TrainerFile] = Field(default_factory=dict, exclude_if=lambda files: not files)
     reads: bool = Field(default=False, exclude_if=lambda reads: not reads)
+
+
+def contents_of(trainer: TrainerSpec | None) -> dict[str, TrainerFile]:
+    """Return each content that is delivered with a program once, by one of its names."""
+    names = {} if trainer is None else {file: name for name, file in trainer.files.items()}
+    return {name: file for file, name in names.items()}
+
+
+def is_inside(path: str) -> bool:
+    """Return whether a path leads to something in a folder, and is written in the shortest way."""
+    return path.isprintable() and all(part not in ("", ".", "..") for part in path.split("/"))
 
 
 def without_keras(task: str) -> str:

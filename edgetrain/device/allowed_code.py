@@ -8,10 +8,11 @@ from edgetrain.text.paths import from_home
 
 
 def sha256_of_code(given: str) -> str:
-    """Return the hash of a file, or the one that is given in its place. It covers the modules of its folder that the file imports.
+    """Return the hash of a file, or the one that is given in its place. It covers what the file imports from its folder, and its `files`.
 
     Raises:
         UsageError: it is neither.
+        TaskInvalid: the file's `files` are invalid.
     """
     if re.fullmatch("[0-9a-f]{64}", given.strip().lower()):
         return given.strip().lower()

@@ -1,13 +1,14 @@
 """Cache the files that tickets name under their SHA-256, so that an unchanged program is downloaded once."""
 
 import hashlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
 from edgetrain.contracts import TaskFile
 from edgetrain.device.disk import Disk, replace_file
 from edgetrain.device.http import checked
+from edgetrain.support.pieces import pieces_of, sha256_of_file
 
 
 class KeptFiles:
@@ -25,9 +26,24 @@ class KeptFiles:
         """
         body = self.find(file.sha256)
         if body is None:
-            body = b"".join(checked(self._download(file.url), "a file of the task", file.size, file.sha256))
+            body = b"".join(self._downloaded(file))
             self.keep(file.sha256, body)
         return body
+
+    def pieces(self, file: TaskFile) -> Iterator[bytes]:
+        """Return the content of a file that may not fit in memory. It is downloaded unless the cached one is intact.
+
+        Raises:
+            ApiUnavailable: as `read`.
+            OSError: the disk is full.
+        """
+        path = self._folder / file.sha256
+        if not path.is_file() or sha256_of_file(path) != file.sha256:
+            replace_file(self._disk, path, self._downloaded(file))
+        return pieces_of(path)
+
+    def _downloaded(self, file: TaskFile) -> Iterator[bytes]:
+        return checked(self._download(file.url), "a file of the task", file.size, file.sha256)
 
     def find(self, sha256: str) -> bytes | None:
         """Return the cached bytes with this SHA-256, or None."""

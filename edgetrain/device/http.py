@@ -1,6 +1,5 @@
 """HTTP for devices: short answers as a whole, files in pieces. Redirects are not followed, because a token is for one host."""
 
-import hashlib
 import io
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -10,6 +9,7 @@ import urllib3
 
 from edgetrain import limits
 from edgetrain.errors import ApiUnavailable
+from edgetrain.support.pieces import verified
 from edgetrain.support.proxies import pools
 
 CONNECT_SECONDS: Final = 10
@@ -78,15 +78,7 @@ def checked(pieces: Iterable[bytes], name: str, size: int, sha256: str) -> Itera
     Raises:
         ApiUnavailable: the content is not this file's; raised at the latest after the last piece.
     """
-    digest, come = hashlib.sha256(), 0
-    for piece in pieces:
-        digest.update(piece)
-        come += len(piece)
-        if come > size:
-            break
-        yield piece
-    if come != size or digest.hexdigest() != sha256:
-        raise ApiUnavailable(f"{name} does not match its SHA-256 {sha256}")
+    return verified(pieces, size, sha256, ApiUnavailable(f"{name} does not match its SHA-256 {sha256}"))
 
 
 def _host(url: str) -> str:

@@ -52,6 +52,7 @@ from edgetrain.owner.turn import Turns
 from edgetrain.runtime.programs import Load
 from edgetrain.runtime.updates import Tensors
 from edgetrain.stores.folder import DurableFolder
+from edgetrain.support.delivery import Delivery, undelivered
 
 #: Pause before the first retry while the network is down; it doubles.
 RETRY_SECONDS: Final = 1.0
@@ -108,8 +109,16 @@ class Trainer:
         self._store, self._files = DurableFolder(self._folder), KeptFiles(self._folder / "files", Disk(), api.file)
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}
+        delivery = Delivery(
+            lambda sha256: self._files.pieces(self._named.get(sha256) or undelivered(sha256)),
+            self._folder / layout.RUNNING,
+        )
         self._turns = Turns(
-            self._store, lambda file: self._files.read(self._named[file.sha256]), load, constant_box=True
+            self._store,
+            lambda file: self._files.read(self._named[file.sha256]),
+            load,
+            lambda _: delivery,
+            constant_box=True,
         )
         self._limit = None if terms.policy.max_epsilon is None else DeviceLedger(folder, terms)
         self._ledger = self._limit or (None if terms.home is None else Ledger(DurableFolder(terms.home)))
@@ -271,6 +280,7 @@ class Trainer:
     def _download(self, ticket: Ticket, model: ModelOrder) -> tuple[TaskSpec, Tensors]:
         """Get a ticket's files, and return the description of its program and its global model."""
         files = [file for file in (ticket.program, ticket.spec, ticket.weights, ticket.strategy) if file is not None]
+        files += ticket.files
         self._named = {file.sha256: file for file in files}
         self._files.sweep(files)
         spec, base = self._turns.program_of(model).spec, weights.views(self._files.read(ticket.weights))

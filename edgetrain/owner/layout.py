@@ -13,6 +13,8 @@ INBOX, OUTBOX = "inbox/", "outbox/"
 #: Write-once records of all events; and sentences that may quote the data, which only the owner reads.
 AUDIT, NOTES = "audit/", "notes/"
 WAKES: Final = "wakes/"
+#: On a device or a server: the folder with a running trainer's copy of its files.
+RUNNING: Final = "running"
 #: Prefixes whose objects are of no use once a round is over.
 TEMPORARY: Final = (INBOX, OUTBOX, WAKES)
 
@@ -43,6 +45,11 @@ def order(attempt: str) -> str:
 def copied(day: str, sha256: str) -> str:
     """Return the key of a file from the operator. Each day has its own copy, so that none expires while it is in use."""
     return f"{INBOX}{day}/{sha256}"
+
+
+def trainer_files(day: str) -> str:
+    """Return the prefix of the files that trainers name, and that were copied on a day. Their SHA-256 follows it."""
+    return f"{INBOX}{day}/files/"
 
 
 def output(name: str) -> str:

@@ -24,6 +24,7 @@ from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check
 from edgetrain.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.client_states import ClientStates
+from edgetrain.support.delivery import Delivery
 
 
 class Done(NamedTuple):
@@ -39,14 +40,21 @@ class Done(NamedTuple):
 class Turns:
     """Keeps the last program with its frozen features for the next turn. `read` returns a file's verified bytes.
 
+    `deliver` returns the files that an order's trainer names.
     With `constant_box`, a detector's tallies have the counts for its baseline (`edgetrain.runtime.metrics.tallies`).
     """
 
     def __init__(
-        self, store: ObjectStore, read: Callable[[StoredFile], bytes], load: Load, *, constant_box: bool = False
+        self,
+        store: ObjectStore,
+        read: Callable[[StoredFile], bytes],
+        load: Load,
+        deliver: Callable[[ModelOrder], Delivery],
+        *,
+        constant_box: bool = False,
     ) -> None:
         self._constant_box = constant_box
-        self._store, self._read, self._load = store, read, load
+        self._store, self._read, self._load, self._deliver = store, read, load, deliver
         self._order = SecretOrder(store)
         self._program: tuple[object, Program] | None = None
 
@@ -56,7 +64,8 @@ class Turns:
         if self._program is None or self._program[0] != wanted:
             body, spec = self._read(model.program), parse_spec(self._read(model.spec))
             check_named(spec, model.terms)
-            self._program = wanted, self._load(body, spec)
+            self._program = None  # so that two copies of a trainer's files are never on the disk
+            self._program = wanted, self._load(body, spec, self._deliver(model))
         return self._program[1]
 
     def state_of(self, order: SiteOrder, model: ModelOrder) -> StrategyStateFiles:

@@ -45,6 +45,7 @@ from edgetrain.stores.base import StoredObject, read_record, read_verified
 from edgetrain.stores.client_states import ClientStates
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.stores.strategy_code import read_client_code
+from edgetrain.stores.trainer_files import delivery_from
 from edgetrain.support.pieces import Body
 
 logger = logging.getLogger(__name__)
@@ -65,8 +66,12 @@ class Programs:
         """Return the program, which is loaded only if it is not the most recent one."""
         if self._held is None or self._held[0] != program_id:
             files = read_program(stores, task, program_id)
-            self._held = (program_id, self._load(files.program, files.spec))
+            self._held = (program_id, self._load(files.program, files.spec, delivery_from(stores.models, task)))
         return self._held[1]
+
+    def forget(self) -> None:
+        """Drop the program. A trainer's copy of its files is removed with it."""
+        self._held = None
 
     def model(self, stores: RoundStores, pointer: ModelPointer) -> Tensors:
         """Return a global model, which is read only if it is not the most recent one: a sandbox trains several batches of a round."""

@@ -13,6 +13,7 @@ from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.own_data import Inputs, OwnData, Reader
 from edgetrain.runtime.program import Array, Float32, Outcome, TrainingProgram
 from edgetrain.runtime.steps import Correction
+from edgetrain.support.delivery import NO_FILES, Delivery
 
 
 @runtime_checkable
@@ -50,8 +51,8 @@ class SelfTrainingProgram(Protocol):
 
 
 Program: TypeAlias = TrainingProgram | SelfTrainingProgram
-#: Returns the program for a program's file and its `task.json`.
-Load: TypeAlias = Callable[[bytes, TaskSpec], Program]
+#: Returns the program for a program's file, its `task.json`, and the files that a trainer names.
+Load: TypeAlias = Callable[[bytes, TaskSpec, Delivery], Program]
 
 
 def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
@@ -67,7 +68,7 @@ def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
         )
 
 
-def load_built(body: bytes, spec: TaskSpec) -> TrainingProgram:
+def load_built(body: bytes, spec: TaskSpec, _delivery: Delivery = NO_FILES) -> TrainingProgram:
     """Return a program that was built from Keras. Functions load no other kind.
 
     Raises:

@@ -2,7 +2,7 @@
 
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import TypeVar
 
@@ -44,6 +44,7 @@ from edgetrain.owner.handing_over import (
 from edgetrain.owner.ledger import Ledger
 from edgetrain.site import membership, peers
 from edgetrain.site.declaring import Declaring
+from edgetrain.site.trainer_files import copy_files
 from edgetrain.stores.base import ObjectStore
 
 Result = TypeVar("Result")
@@ -198,9 +199,12 @@ class Courier:
         )
         order = under_policy(order, policy)
         peers.check_repeatable(self._store, policy, order)
-        return order.model_copy(
-            update={"is_done": self._ledger.admit(policy, order, self._spec_of(model), self._store)}
-        )
+        spec = self._spec_of(model)
+        order = order.model_copy(update={"is_done": self._ledger.admit(policy, order, spec, self._store)})
+        if training is None or spec is None or order.model is None:
+            return order
+        files = copy_files(self._store, spec, training.files, self._pieces, self._ledger.log.today())
+        return order.model_copy(update={"model": order.model.model_copy(update={"files": files})})
 
     def _spec_of(self, model: ModelOrder | None) -> TaskSpec | None:
         if model is None:
@@ -218,7 +222,10 @@ class Courier:
         return StoredFile(key=key, sha256=file.sha256, size=file.size)
 
     def _download(self, file: TaskFile) -> bytes:
-        return b"".join(checked(self._http.pieces(file.url), "a file of the task", file.size, file.sha256))
+        return b"".join(self._pieces(file))
+
+    def _pieces(self, file: TaskFile) -> Iterator[bytes]:
+        return checked(self._http.pieces(file.url), "a file of the task", file.size, file.sha256)
 
     def _refuse(self, policy: SitePolicy, ticket: str, about: AuditedWork, refusal: WorkRefused) -> None:
         output = SiteOutput(result=SiteResult(refusal=refusal.code))

@@ -42,6 +42,7 @@ from edgetrain.runtime.programs import Load, load_built
 from edgetrain.site import describing
 from edgetrain.site.alone import compare
 from edgetrain.site.places import OpenData, as_placed
+from edgetrain.site.trainer_files import delivery_of
 from edgetrain.stores.base import ObjectStore, read_verified
 from edgetrain.text.classes import plain
 
@@ -56,9 +57,11 @@ class Worker:
         clock: Callable[[], float] = time.time,
         *,
         load: Load = load_built,
+        running: Path | None = None,
     ) -> None:
+        """`running` is the folder for a trainer's copy of its files; by default the temporary directory."""
         self._store, self._open_data, self._clock = store, open_data, clock
-        self._turns = Turns(store, self._read, load)
+        self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
         self._opened: dict[Path, TaskPolicy] = {}
         self._examples: tuple[object, ClientExamples] | None = None
 

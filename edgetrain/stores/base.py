@@ -1,7 +1,7 @@
 """The store interfaces that the steps of a round use."""
 
 import hashlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
@@ -91,6 +91,10 @@ class ObjectStore(Protocol):
         Raises:
             ObjectNotFound: there is none.
         """
+        ...
+
+    def pieces(self, key: str) -> Iterator[bytes]:
+        """Yield the content of an object that may not fit in memory. Raises as `get` does."""
         ...
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
@@ -211,6 +215,17 @@ def write_record(store: ObjectStore, key: str, record: Record) -> Record:
     """Store `record` unless the key has a record, and return the stored one."""
     written = store.put_once(key, record.model_dump_json().encode(), content_type="application/json")
     return record if written.created else read_record(store, key, type(record))
+
+
+def put_pieces(store: ObjectStore, key: str, pieces: Iterable[bytes]) -> None:
+    """Store a write-once object that may not fit in memory. If `pieces` raises, nothing is stored."""
+    writer = store.writer(key)
+    try:
+        for piece in pieces:
+            writer.write(piece)
+        writer.finish()
+    finally:
+        writer.abort()
 
 
 def sha256_of(source: ByteSource) -> str:

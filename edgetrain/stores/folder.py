@@ -13,7 +13,7 @@ from typing import Final
 
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.stores.base import ListedObject, PrivateStore, StoredObject, StoredVersion, Written
-from edgetrain.support.pieces import Body, buffers_of
+from edgetrain.support.pieces import Body, buffers_of, pieces_of, sha256_of_file
 
 #: The only version: a folder keeps no earlier ones.
 VERSION: Final = "1"
@@ -40,13 +40,19 @@ class FolderStore:
         except FileNotFoundError as error:
             raise ObjectNotFound(f"{self._folder / key} does not exist") from error
 
+    def pieces(self, key: str) -> Iterator[bytes]:
+        """See `ObjectStore`."""
+        try:
+            yield from pieces_of(self._folder / key)
+        except FileNotFoundError as error:
+            raise ObjectNotFound(f"{self._folder / key} does not exist") from error
+
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         """See `ObjectStore`."""
         try:
             size = os.stat(self._prefix + key).st_size  # noqa: PTH116
             if key not in self._digests:
-                with (self._folder / key).open("rb") as file:
-                    self._digests[key] = hashlib.file_digest(file, "sha256").hexdigest()
+                self._digests[key] = sha256_of_file(self._folder / key)
         except FileNotFoundError:
             return None
         return StoredObject(key, VERSION, self._digests[key], size)

@@ -14,7 +14,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound, TransientError
 from edgetrain.federated.headers import ByteSource
 from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Written
 from edgetrain.stores.failures import code_of, is_precondition, translated
-from edgetrain.support.pieces import Body, Pieces, PiecesFile, digest_of
+from edgetrain.support.pieces import COPIED_BYTES, Body, Pieces, PiecesFile, digest_of
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
@@ -83,6 +83,11 @@ class S3ObjectStore:
         """Return the whole object. Raises `ObjectNotFound` if there is none."""
         with translated(f"s3://{self.bucket}/{key}"):
             return self.client.get_object(Bucket=self.bucket, Key=key, **_version(version_id))["Body"].read()
+
+    def pieces(self, key: str) -> Iterator[bytes]:
+        """Yield the object's content. Raises `ObjectNotFound` if there is none."""
+        with translated(f"s3://{self.bucket}/{key}"):
+            yield from self.client.get_object(Bucket=self.bucket, Key=key)["Body"].iter_chunks(COPIED_BYTES)
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         """Return the object under `key`, or None."""
@@ -269,7 +274,7 @@ class S3Writer:
         digest = hashlib.sha256()
         with translated(self._what):
             reply = self._store.client.get_object(**self._target)
-            for piece in reply["Body"].iter_chunks(limits.MIB):
+            for piece in reply["Body"].iter_chunks(COPIED_BYTES):
                 digest.update(piece)
         if digest.digest() != self._digest.digest():
             raise DataInvalid(

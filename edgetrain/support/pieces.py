@@ -5,7 +5,13 @@ import io
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
-from typing import TypeAlias
+from pathlib import Path
+from typing import Final, TypeAlias
+
+from edgetrain import limits
+
+#: Bytes that are in memory at once while a file is copied.
+COPIED_BYTES: Final = limits.MIB
 
 
 class Pieces:
@@ -48,6 +54,32 @@ def digest_of(body: Body) -> bytes:
     for buffer in buffers_of(body):
         digest.update(buffer)
     return digest.digest()
+
+
+def pieces_of(path: Path) -> Iterator[bytes]:
+    """Yield a file's content."""
+    with path.open("rb") as file:
+        while piece := file.read(COPIED_BYTES):
+            yield piece
+
+
+def sha256_of_file(path: Path) -> str:
+    """Return the SHA-256 of a file of any size, in hex."""
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def verified(pieces: Iterable[bytes], size: int, sha256: str, error: Exception) -> Iterator[bytes]:
+    """Yield the pieces. Raise `error` if they have another size or SHA-256, at the latest after the last one."""
+    digest, come = hashlib.sha256(), 0
+    for piece in pieces:
+        digest.update(piece)
+        come += len(piece)
+        if come > size:
+            break
+        yield piece
+    if come != size or digest.hexdigest() != sha256:
+        raise error
 
 
 class PiecesFile(io.RawIOBase):

@@ -4,10 +4,13 @@ import ast
 import hashlib
 import json
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from importlib.util import resolve_name
 from pathlib import Path
 from typing import Final
 
+from edgetrain import limits
+from edgetrain.contracts.trainers import TrainerFile
 from edgetrain.text.decoding import encoding_of
 
 INIT: Final = "__init__.py"
@@ -15,26 +18,28 @@ INIT: Final = "__init__.py"
 READ: Final = (".keras", ".h5", ".hdf5", ".safetensors", ".json", ".toml", ".txt", ".yaml", ".yml")
 #: A program's id covers the versions of these modules separately (`edgetrain.tasks.compiler.built_programs`).
 OURS: Final = "edgetrain"
+#: A smaller file could be written twice within one tick of the file system's clock.
+REMEMBERED_BYTES: Final = 64 * limits.MIB
 
 
-def read_sources(file: Path, module: str | None = None) -> dict[str, bytes]:
+def read_sources(file: Path, module: str | None = None) -> dict[str, bytes | Path]:
     """Return module name -> source for the file and every module of its folder that it imports, directly or indirectly, even in a function.
 
-    Files with a model or settings that the source names are included. The file itself has an empty name. For an installed task, `module` is
-    the full name of its module, and the others are those of its package.
+    Files with a model or settings that the source names are included by their places, because they may be large. The file itself has an
+    empty name. For an installed task, `module` is the full name of its module, and the others are those of its package.
     """
     root = file.parent
     if module is not None:
         root = file.parents[module.count(".") + (file.name == INIT)]
     package = None if module is None else module.partition(".")[0]
-    sources: dict[str, bytes] = {}
+    sources: dict[str, bytes | Path] = {}
     waiting = [("", module or "", file)]
     while waiting:
         name, full_name, path = waiting.pop()
         if name not in sources:
-            sources[name] = _recoded(path.read_bytes())
+            source = sources[name] = _recoded(path.read_bytes())
             parent = full_name if path.name == INIT else full_name.rpartition(".")[0]
-            nodes = _nodes_of(sources[name])
+            nodes = list(ast.walk(tree_of(source)))
             sources |= _named_files(nodes, path.parent)
             for imported in _imported(nodes, parent):
                 top, beside = imported.partition(".")[0], file_of_module(root, imported)
@@ -43,20 +48,28 @@ def read_sources(file: Path, module: str | None = None) -> dict[str, bytes]:
     return sources
 
 
-def files_of(file: Path) -> dict[str, bytes]:
+def files_of(file: Path) -> dict[str, bytes | Path]:
     """Return the result of `read_sources` by paths relative to the file's folder. Files that the source names outside it are left out."""
     files = {}
     for name, body in read_sources(file).items():
-        module = file_of_module(file.parent, name) if name and not name.endswith(READ) else None
+        module = file_of_module(file.parent, name) if name and isinstance(body, bytes) else None
         path = Path(name or file.name) if module is None else module.relative_to(file.parent)
         if not path.is_absolute() and ".." not in path.parts:
             files[path.as_posix()] = body
     return files
 
 
-def digest_of(sources: Mapping[str, bytes]) -> str:
+def content_of(source: bytes | Path) -> bytes:
+    """Return the bytes of one of a task's sources."""
+    return source if isinstance(source, bytes) else source.read_bytes()
+
+
+def digest_of(sources: Mapping[str, bytes | Path]) -> str:
     """Return the SHA-256 of a task's sources, in hex; if there is only one file, that of the file."""
-    digests = {name: hashlib.sha256(source).hexdigest() for name, source in sources.items()}
+    digests = {
+        name: hashlib.sha256(source).hexdigest() if isinstance(source, bytes) else entry_of(source).sha256
+        for name, source in sources.items()
+    }
     return (
         digests[""] if len(digests) == 1 else hashlib.sha256(json.dumps(digests, sort_keys=True).encode()).hexdigest()
     )
@@ -68,19 +81,38 @@ def _recoded(source: bytes) -> bytes:
     return source if encoding == "utf-8" else source[mark:].decode(encoding, "replace").encode()
 
 
-def _nodes_of(source: bytes) -> list[ast.AST]:
+def tree_of(source: bytes) -> ast.Module:
+    """Parse a source. One with a mistake is empty, because executing it gives a better message."""
     try:
-        return list(ast.walk(ast.parse(source)))
-    except (SyntaxError, ValueError):  # executing it gives a better message
-        return []
+        return ast.parse(source)
+    except (SyntaxError, ValueError):
+        return ast.Module([], [])
 
 
-def _named_files(nodes: Iterable[ast.AST], folder: Path) -> dict[str, bytes]:
-    """Read the files that a source names, from its folder or the current one: `load_model("net.keras")`."""
+def entry_of(file: Path) -> TrainerFile:
+    """Return a file's SHA-256 and size. A large file is read only once while it is unchanged."""
+    status = file.stat()
+    if status.st_size < REMEMBERED_BYTES:
+        return _entry_of(file)
+    return _remembered(file.resolve(), status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
+
+
+def _entry_of(file: Path) -> TrainerFile:
+    with file.open("rb") as opened:
+        return TrainerFile(sha256=hashlib.file_digest(opened, "sha256").hexdigest(), size=opened.tell())
+
+
+@lru_cache(limits.MAX_TRAINER_FILES)
+def _remembered(file: Path, *_status: int) -> TrainerFile:
+    return _entry_of(file)
+
+
+def _named_files(nodes: Iterable[ast.AST], folder: Path) -> dict[str, Path]:
+    """Find the files that a source names, from its folder or the current one: `load_model("net.keras")`."""
     texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
     places = {text: (folder / text, Path(text)) for text in texts if text.endswith(READ)}
     files = {text: next((place for place in both if place.is_file()), None) for text, both in places.items()}
-    return {text: place.read_bytes() for text, place in files.items() if place is not None}
+    return {text: place for text, place in files.items() if place is not None}
 
 
 def _imported(nodes: Iterable[ast.AST], package: str) -> Iterator[str]:

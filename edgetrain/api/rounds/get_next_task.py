@@ -192,6 +192,7 @@ def ticket_of(
         program=file_of(rounds.models, row.program),
         spec=file_of(rounds.models, row.spec),
         weights=file_of(rounds.runs, row.weights),
+        files=tuple(file_of(rounds.models, file) for file in row.files),
         strategy=None if row.strategy is None else file_of(rounds.models, row.strategy),
         last_update=last_update,
         measuring=row.measuring if METRICS in features else None,

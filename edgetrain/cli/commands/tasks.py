@@ -96,13 +96,13 @@ def hash_(
 ) -> None:
     """Print the hash by which a device or a site allows a trainer's code. The file is not executed.
 
-    The hash covers the modules of its folder that it imports. For a single file it is what `sha256sum` prints.
+    The hash covers the modules of its folder that it imports, and its `files`. For a single file it is what `sha256sum` prints.
     """
     from edgetrain.tasks.files.trainer_file import code_of
 
     code = code_of(file.expanduser())
     console.result(code.sha256)
-    console.note(f"It covers {', '.join(sorted(code.files))}.")
+    console.note(f"It covers {code.listing}.")
 
 
 @group.command()

@@ -26,6 +26,8 @@ class ModelOrder(Contract):
     spec: StoredFile
     weights_sha256: Sha256
     first: StoredFile | None = None
+    #: The files that a trainer names.
+    files: tuple[StoredFile, ...] = Field(default=(), exclude_if=lambda files: not files)
     strategy: StoredFile | None = optional()
     last_update: CountedUpdate | None = optional()
 

@@ -3,7 +3,16 @@
 from collections.abc import Collection
 from typing import Any, Final, get_args
 
-from edgetrain.contracts import ClientSettings, ClientSideName, Masks, OptimizerName, RoundTerms, UpdateFormatName
+from edgetrain.contracts import (
+    ClientSettings,
+    ClientSideName,
+    Masks,
+    OpenRound,
+    OptimizerName,
+    RoundTerms,
+    Ticket,
+    UpdateFormatName,
+)
 
 #: What every client has known from the first version on. Anything else is a feature of the same name.
 FIRST_SETTINGS: Final = frozenset(
@@ -19,6 +28,8 @@ MASKS_2: Final = "masks_2"
 STRATEGY, CODE = "strategy_", "code_"
 #: The program is a task's own Python code.
 TRAINER: Final = "trainer"
+#: Its ticket has `files`.
+TRAINER_FILES: Final = "trainer_files"
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
 #: The features of this version's clients in Python.
@@ -27,6 +38,7 @@ FEATURES: Final = frozenset(
         *EARLIER_FEATURES,
         MASKS_2,
         TRAINER,
+        TRAINER_FILES,
         *ClientSettings.model_fields,
         *get_args(OptimizerName),
         *get_args(UpdateFormatName),
@@ -53,6 +65,8 @@ def required_features(terms: RoundTerms) -> tuple[str, ...]:
         choices |= {STRATEGY + client_side.name, *([] if client_side.code is None else [CODE + client_side.code])}
     if terms.trainer is not None:
         choices |= {TRAINER, CODE + terms.trainer}
+    if isinstance(terms, OpenRound | Ticket) and terms.files:
+        choices.add(TRAINER_FILES)
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))
 
 

@@ -16,11 +16,12 @@ from edgetrain.contracts import (
     StoredFile,
     TicketRow,
 )
+from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.federated import invitations
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.participants.base import Collected, at_once, judged
-from edgetrain.rounds.shared import RoundStores
+from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.stores.base import ObjectStore, read_record, sha256_of
 from edgetrain.support.at_once import map_at_once
 
@@ -65,6 +66,7 @@ def open_round(
     given, seats = run.input, invitations.seats(run.input)
     code = None if run.client.strategy is None else run.client.strategy.code
     program = keys.PROGRAM_FILE if run.trainer is None else keys.TRAINER_FILE
+    trainer = None if run.trainer is None else read_spec(stores, run.task, run.program_id).trainer
 
     def unchanging(key: str) -> StoredFile:
         if key not in stores.program_files:
@@ -82,6 +84,10 @@ def open_round(
         deadline=now + given.device_wait_seconds,
         program=unchanging(keys.program_file(run.task, run.program_id, program)),
         spec=unchanging(keys.program_file(run.task, run.program_id, keys.SPEC_FILE)),
+        files=tuple(
+            StoredFile(key=keys.trainer_file(run.task, file.sha256), sha256=file.sha256, size=file.size)
+            for file in contents_of(trainer).values()
+        ),
         strategy=None if code is None else unchanging(keys.strategy_file(code)),
         weights=stored_file(stores.runs, model.key, model.sha256),
         device_rounds=most_rounds(run),

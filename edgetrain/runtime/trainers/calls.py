@@ -14,9 +14,11 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.errors import EdgetrainError
+from edgetrain.runtime.trainers.own_folder import IN_TEXT
 from edgetrain.support.random_state import random_state_kept
 
 TORCH: Final = "torch"
+ONLY_NAMED: Final = "clients get only those files beside the code that the trainer lists in `files = [...]`"
 
 
 class Misused(Exception):
@@ -45,6 +47,8 @@ def blamed(
         reason = f"{type(error).__name__}: {text}" if text else type(error).__name__
         if isinstance(error, ModuleNotFoundError):
             reason += " (install it where the trainer runs; for a site's job, add it to `requirements` in the policy)"
+        if IN_TEXT.search(reason):
+            reason = f"{IN_TEXT.sub('./', reason)} ({ONLY_NAMED})"
         raise kind(f"{_place(error, function, files)}: {what} fails: {reason}") from error
 
 

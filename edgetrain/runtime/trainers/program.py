@@ -25,6 +25,7 @@ from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
+from edgetrain.support.delivery import NO_FILES, Delivery
 
 #: Seeds are below this, which every framework accepts.
 SEEDS: Final = 2**31
@@ -32,24 +33,22 @@ SEEDS: Final = 2**31
 REPORTED: Final = ("loss", "steps")
 
 
-def load_program(body: bytes, spec: TaskSpec) -> Program:
+def load_program(body: bytes, spec: TaskSpec, delivery: Delivery = NO_FILES) -> Program:
     """Return a task's program of either kind. This executes a trainer's code: the caller checks that `spec.trainer.code` is allowed.
 
     Raises:
         ProgramInvalid: the program does not match `spec`, or its code cannot be imported here.
     """
-    return TrainingProgram(body, spec) if spec.trainer is None else TrainerProgram(body, spec, spec.trainer)
+    return TrainingProgram(body, spec) if spec.trainer is None else TrainerProgram(body, spec, spec.trainer, delivery)
 
 
 class TrainerProgram:
     """`edgetrain.runtime.programs.SelfTrainingProgram` for the archive of a trainer's code. Not thread-safe."""
 
-    def __init__(self, body: bytes, spec: TaskSpec, trainer: TrainerSpec) -> None:
-        code = Code.of_archive(body, trainer.file)
-        if code.sha256 != trainer.code:
-            raise ProgramInvalid(f"the trainer's code has the hash {code.sha256}, and task.json names {trainer.code}")
+    def __init__(self, body: bytes, spec: TaskSpec, trainer: TrainerSpec, delivery: Delivery) -> None:
+        code = self._code = Code.of_program(body, trainer, delivery)
+        code.folder()  # here, because a failed delivery is not the code's fault
         self.spec, self._trainer, self._files = spec, trainer, (code.main, *code.files)
-        self._code = code
         # This also imports the packages, which may draw random numbers, before the first call.
         with self._module(ProgramInvalid) as module, blamed("its import", None, self._files, ProgramInvalid):
             self.reads_splits = trainer.reads and SPLIT in read_parameters(module.read)

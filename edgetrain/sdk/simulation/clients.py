@@ -13,13 +13,14 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 from edgetrain.contracts import ClientBatch, Receipt, Refusal, SelectedCohort, TrainClientRequest
-from edgetrain.errors import WorkerKilled
+from edgetrain.errors import ProgramInvalid, TaskInvalid, WorkerKilled
 from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.tasks.base import Task
 from edgetrain.tasks.silence import quiet
 
 #: Clients have no deadline here.
@@ -53,6 +54,27 @@ class SharedStores:
     def stores_of(self, run_id: str, client: str) -> RoundStores:
         """See `ClientSessions`."""
         return self._stores
+
+
+@contextmanager
+def program_loaded(stores: RoundStores, task: Task, program_id: str) -> Iterator[None]:
+    """Load the task's program into this process. A trainer is dropped after the block, with its copy of its files.
+
+    Raises:
+        TaskInvalid: a trainer cannot be imported from what clients get.
+    """
+    try:
+        with quiet():  # LiteRT prints a greeting
+            PROGRAMS.get(stores, task.name, program_id)
+    except ProgramInvalid as error:
+        if task.is_trainer:
+            raise TaskInvalid(str(error)) from error
+        raise
+    try:
+        yield
+    finally:
+        if task.is_trainer:
+            PROGRAMS.forget()
 
 
 @contextmanager

@@ -36,13 +36,12 @@ from edgetrain.sdk.runs.personal_models import own_files, own_models
 from edgetrain.sdk.runs.records import read_run, round_document
 from edgetrain.sdk.runs.results import Result
 from edgetrain.sdk.runs.starting import complete_input
-from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, training
+from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, training
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.support.p256 import new_key
 from edgetrain.support.random_state import random_state_kept
-from edgetrain.tasks.silence import quiet
 from edgetrain.text.paths import from_home
 from edgetrain.text.printable import shortened
 from localcloud.system import allow_many_files
@@ -143,8 +142,7 @@ def simulate(
         if (held_out := hold_out_for_own_models(federation, run_input)) is not None:
             reporter.note(held_out)
         building.close()
-        with quiet():  # LiteRT prints a greeting
-            PROGRAMS.get(stores, chosen.name, imported.program_id)
+        stack.enter_context(program_loaded(stores, chosen, imported.program_id))
         train = stack.enter_context(training(place, stores, processes, reporter.note if chosen.is_trainer else None))
         count = stack.enter_context(reporter.counting("rounds"))
 

@@ -35,7 +35,7 @@ def serve(
     membership.identity_of(store, policy)
     told = next(log.records()).number
     with home.data() as open_data, alone(home.folder / "lock", f"site {policy.name} runs"):
-        worker = Worker(store, open_data, load=load_program)
+        worker = Worker(store, open_data, load=load_program, running=home.folder / layout.RUNNING)
         current = following_peers(policy, file, say)
 
         def work() -> bool:

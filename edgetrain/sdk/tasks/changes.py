@@ -3,14 +3,16 @@
 from collections.abc import Callable
 from pathlib import Path
 
+from edgetrain import keys
 from edgetrain.checks.data_and_program import check_belong, import_command
 from edgetrain.contracts import DataIndex, Encoding, ProgramPointer, TaskSpec
-from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskNotBuilt
+from edgetrain.errors import DataNotFound, ExtraMissing, TaskChanged, TaskInvalid, TaskNotBuilt
+from edgetrain.runtime.trainers.code import Code
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.importing import model_in_use
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program, with_names
-from edgetrain.stores.base import ObjectStore
-from edgetrain.stores.current_task import find_index, find_job_archive, read_index, read_program
+from edgetrain.stores.base import ObjectStore, read_record
+from edgetrain.stores.current_task import file_of, find_index, find_job_archive, read_index, read_program
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.text.python_sources import digest_of, read_sources
@@ -60,7 +62,15 @@ def update_program(
 def is_outdated(models: ObjectStore, task: str, file: Path) -> bool:
     """Return True if a task's current program was built from an earlier version of this file."""
     program = current_program(models, task)
-    return program is not None and program.task_sha256 not in (None, digest_of(read_sources(file)))
+    if program is None:
+        return False
+    trainer = read_record(models, file_of(program, keys.SPEC_FILE).key, TaskSpec).trainer
+    if trainer is None:
+        return program.task_sha256 not in (None, digest_of(read_sources(file)))
+    try:
+        return Code.of_file(file).sha256 != trainer.code
+    except TaskInvalid:  # it was valid then
+        return True
 
 
 def upload_build(federation: Federation, task: Task, built: BuiltProgram, name: str) -> BuiltProgram:

@@ -10,6 +10,7 @@ from edgetrain.federated.privacy.budgets import with_program
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.stores.base import ObjectStore, find_record
 from edgetrain.stores.privacy_budgets import charged_devices, running_runs
+from edgetrain.stores.trainer_files import store_files
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, task_sha256
 from edgetrain.tasks.files.job_archive import job_archive
@@ -55,7 +56,7 @@ def with_names(models: ObjectStore, task: Task, built: BuiltProgram, index: Data
 
 
 def store_build(federation: Federation, task: Task, built: BuiltProgram) -> tuple[ProgramPointer, bool]:
-    """Store a task's build as `store_program` does, and the archive that a central training of this task needs.
+    """Store a task's build as `store_program` does, the files that its trainer names, and the archive for a central training.
 
     Clients can read a program, so what it has from their data is first recorded in the privacy budget.
 
@@ -71,6 +72,7 @@ def store_build(federation: Federation, task: Task, built: BuiltProgram) -> tupl
 
     if origin.kind != "public":
         federation.state_table.change_privacy_budget(task.name, charged)
+    store_files(models, built.spec, built.delivery)
     program, created = store_program(models, task.name, built.program_id, built.files, sha256)
     key = keys.job_archive(task.name, built.program_id, sha256)
     if models.find(key) is None and (archive := job_archive(task, built)) is not None:

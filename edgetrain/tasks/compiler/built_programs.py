@@ -17,6 +17,7 @@ from edgetrain import keys
 from edgetrain.contracts import INPUT_NAMES, LABEL_COLUMN, TABLE_COLUMNS, DataIndex, TaskSpec
 from edgetrain.errors import DataFileInvalid
 from edgetrain.prediction.raw_inputs import mark_of_arrays, with_columns
+from edgetrain.support.delivery import NO_FILES, Delivery
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import SOURCE_SHA256
 from edgetrain.text.python_sources import digest_of, read_sources
@@ -110,6 +111,8 @@ class BuiltProgram:
     files: Mapping[str, bytes]
     key: str | None = field(default=None, compare=False)
     ids: tuple[Ids, ...] = field(default=(), compare=False)
+    #: Has the files that a trainer names, which are not among `files`.
+    delivery: Delivery = field(default=NO_FILES, compare=False)
 
     def for_data(self, index: DataIndex | None) -> "BuiltProgram":
         """Return the program with the names of the data's columns in its `task.json`, so that devices and predictions can read tables."""

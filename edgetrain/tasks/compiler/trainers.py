@@ -36,6 +36,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
     trainer = TrainerSpec(
         file=file,
         code=task.code.sha256,
+        files=dict(task.code.named),
         takes=task.takes,
         uses_sgd=task.uses_sgd,
         dtypes=dtypes,
@@ -48,4 +49,4 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         keys.WEIGHTS_FILE: weights.encode(first),
         keys.SPEC_FILE: (spec.model_dump_json(indent=2) + "\n").encode(),
     }
-    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files)
+    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files, delivery=task.code.delivery)

@@ -13,7 +13,7 @@ from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.files.loading import IN_MEMORY, file_of_task
 from edgetrain.tasks.silence import quiet
-from edgetrain.text.python_sources import files_of
+from edgetrain.text.python_sources import content_of, files_of
 
 #: Its folders, and the file that names the task's own file among the sources.
 SOURCES: Final = "sources"
@@ -32,7 +32,9 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
         return None
     files, file = dict[str, bytes](), file_of_task(task)
     if file is not None:
-        files |= {f"{SOURCES}/{name}": body for name, body in files_of(file).items()} | {ENTRY: file.name.encode()}
+        files |= {f"{SOURCES}/{name}": content_of(body) for name, body in files_of(file).items()} | {
+            ENTRY: file.name.encode()
+        }
     if type(task).__module__ == IN_MEMORY:
         files |= _saved_model(task)
         if not files:

@@ -20,7 +20,7 @@ from edgetrain.tasks.files.beside import make_importable
 from edgetrain.tasks.files.model_file import MODEL, of_class, prepare_keras, short_task, subject_of
 from edgetrain.tasks.files.trainer_file import as_for_clients, has_trainer, trainer_task
 from edgetrain.tasks.kinds import complaint_about
-from edgetrain.text.python_sources import digest_of, read_sources
+from edgetrain.text.python_sources import content_of, digest_of, read_sources
 from edgetrain.text.source_lines import line_of
 
 GROUP: Final = "edgetrain.tasks"
@@ -185,10 +185,10 @@ def _run(path: Path) -> ModuleType:
     sources = read_sources(full)
     vars(module)[SOURCE_SHA256] = digest_of(sources)
     make_importable(full.parent, sources.keys() - {""})
-    prepare_keras(sources[""])
+    prepare_keras(source := content_of(sources[""]))
     try:
         # Compiled here instead of imported: an import would cache a .pyc, which is out of date after two changes within a second.
-        compiled = compile(sources[""], str(full), "exec", dont_inherit=True)
+        compiled = compile(source, str(full), "exec", dont_inherit=True)
         with as_for_clients(compiled.co_names):
             exec(compiled, module.__dict__)  # noqa: S102 (the user's own file)
     except (Exception, SystemExit) as error:

@@ -19,6 +19,7 @@ from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.runtime.trainers.arrays import Array, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.named_files import check_executed
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
 from edgetrain.runtime.trainers.reading import read_parameters
 from edgetrain.tables import Columns
@@ -84,10 +85,11 @@ class TrainerTask(ShortTask):
 
 
 def code_of(file: Path) -> Code:
-    """Return a trainer's file with the modules of its folder that it imports, without executing them.
+    """Return a trainer's file with the modules of its folder that it imports and the files that it names, without executing them.
 
     Raises:
         TaskNotFound: there is no such file.
+        TaskInvalid: its `files` are invalid.
     """
     if file.suffix != ".py" or not file.is_file():
         raise TaskNotFound(f"{file} is not a Python file: expected the main file of a trainer")
@@ -141,6 +143,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path}: train takes correct and proximal_mu: expected only correct, which adds FedProx's term"
         )
+    code = code_of(full)
+    check_executed(path, code.files[code.main], defined)
     attributes: dict[str, Any] = {
         "title": re.sub(r"[-_]+", " ", str(name)).strip().capitalize(),
         "preprocessing": {},
@@ -152,7 +156,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "loss": staticmethod(module.evaluate),
         "client": _client(defined.get("client", ClientSettings()), parameters, path),
         "weighted": SAMPLE_WEIGHT in parameters,
-        "code": code_of(full),
+        "code": code,
         "folder": full.parent,
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,

@@ -97,7 +97,7 @@ class Client:
         """The folder of the task."""
         return self.folder / "device" / "training" / "toy"
 
-    def _load(self, body: bytes, spec: Any) -> Any:
+    def _load(self, body: bytes, spec: Any, *_: Any) -> Any:
         self.loaded.append(body)
         self.program.spec = spec
         return self.program

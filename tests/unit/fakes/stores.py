@@ -40,6 +40,9 @@ class MemoryStore:
         versions = self.objects[key]
         return versions[-1] if version_id is None else versions[int(version_id)]
 
+    def pieces(self, key: str) -> Iterator[bytes]:
+        yield self.get(key)
+
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         versions = self.objects.get(key, [])
         number = len(versions) - 1 if version_id is None else int(version_id)

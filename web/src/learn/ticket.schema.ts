@@ -581,6 +581,29 @@ export const TICKET = {
    },
    "additionalProperties": false
   },
+  "files": {
+   "type": "array",
+   "items": {
+    "type": "object",
+    "required": [
+     "url",
+     "sha256",
+     "size"
+    ],
+    "properties": {
+     "url": {
+      "type": "string"
+     },
+     "sha256": {
+      "type": "string"
+     },
+     "size": {
+      "type": "integer"
+     }
+    },
+    "additionalProperties": false
+   }
+  },
   "strategy": {
    "anyOf": [
     {

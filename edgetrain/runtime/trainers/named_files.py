@@ -1,0 +1,112 @@
+"""The files that a trainer names in `files = [...]`, found without executing it."""
+
+import ast
+import glob
+import os
+from collections.abc import Collection, Iterator, Mapping
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from edgetrain import limits
+from edgetrain.contracts.trainers import is_inside
+from edgetrain.errors import DataFileInvalid, TaskInvalid
+from edgetrain.text.folders import files_below
+from edgetrain.text.python_sources import tree_of
+
+FILES: Final = "files"
+EXPECTED: Final = (
+    'expected one literal list of the files and folders beside the code that clients need, such as files = ["config.json", "base"]. '
+    "If it means something else, rename it"
+)
+#: Python writes these folders next to modules.
+BYTECODE: Final = "__pycache__"
+
+
+def declared(file: Path, source: bytes) -> tuple[str, ...] | None:
+    """Return the entries of a source's `files`, or None if it has no such variable.
+
+    Raises:
+        TaskInvalid: it is not assigned once, or is not a literal list of strings.
+    """
+    found = [node for node in tree_of(source).body if _assigns_files(node)]
+    if not found:
+        return None
+    node = found[-1]
+    value = node.value if isinstance(node, ast.Assign | ast.AnnAssign) and len(found) == 1 else None
+    if isinstance(value, ast.List | ast.Tuple):
+        texts = [one.value for one in value.elts if isinstance(one, ast.Constant) and isinstance(one.value, str)]
+        if len(texts) == len(value.elts):
+            return tuple(texts)
+    raise TaskInvalid(f"{file}, line {node.lineno}: files cannot be read without executing the file: {EXPECTED}")
+
+
+def check_executed(file: Path, source: bytes, variables: Mapping[str, object]) -> None:
+    """Check that executing a source has left `files` as `declared` reads it.
+
+    Raises:
+        TaskInvalid: the code has changed the list, or has made it in another way.
+    """
+    value, entries = variables.get(FILES), declared(file, source)
+    if (tuple(value) if isinstance(value, list | tuple) else None) != entries:
+        raise TaskInvalid(f"{file}: files is set or changed while the file is executed: {EXPECTED}")
+
+
+def named_files(file: Path, source: bytes) -> dict[str, Path]:
+    """Return the files that a source names, sorted by their paths in its folder. Symbolic links are followed.
+
+    Raises:
+        TaskInvalid: an entry is outside the folder or has no files, or there are too many.
+    """
+    folder, found = file.parent, dict[str, Path]()
+    for entry in declared(file, source) or ():
+        where, name = f"{file}: files has {entry!r}", PurePosixPath(entry).as_posix()
+        if not is_inside(name):
+            raise TaskInvalid(
+                f"{where}: expected a file or subfolder in the trainer's folder. For one elsewhere, put a symbolic link there"
+            )
+        places = [name] if os.path.lexists(folder / name) else sorted(glob.glob(name, root_dir=folder, recursive=True))  # noqa: PTH207
+        count = 0
+        for path in (path for place in places for path in _files_at(folder / place, where)):
+            found[path.relative_to(folder).as_posix()], count = path, count + 1
+            if len(found) > limits.MAX_TRAINER_FILES:
+                raise TaskInvalid(
+                    f"{where}, which makes more than {limits.MAX_TRAINER_FILES} files: name only what clients need, or pack small files "
+                    "into a .zip"
+                )
+        if not count:
+            raise TaskInvalid(f"{where}, but {folder.absolute()} has no such files: add them, or remove the entry")
+    if odd := [name for name in found if not is_inside(name)]:
+        raise TaskInvalid(f"{file}: files includes {odd[0]!r}: expected a name of printable characters; rename it")
+    return dict(sorted(found.items()))
+
+
+def left_out(folder: Path, sources: Mapping[str, bytes], sent: Collection[str]) -> list[str]:
+    """Return what the sources' strings name in their folder, but clients do not get. `load` runs only here, so it may read anything."""
+    found = set()
+    for path, source in sources.items():
+        statements = [one for one in tree_of(source).body if getattr(one, "name", None) != "load"]
+        nodes = (node for statement in statements for node in ast.walk(statement))
+        texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+        places = {(PurePosixPath(path).parent / text).as_posix() for text in texts if is_inside(text)}
+        found |= {name for name in places if is_inside(name) and os.path.exists(folder / name)}  # noqa: PTH110 (it may be too long)
+    return sorted(name for name in found if not any(f"{one}/".startswith(f"{name}/") for one in sent))
+
+
+def _assigns_files(node: ast.stmt) -> bool:
+    if isinstance(node, ast.Assign):
+        return any(isinstance(target, ast.Name) and target.id == FILES for target in node.targets)
+    is_set = isinstance(node, ast.AugAssign | ast.AnnAssign) and node.value is not None
+    return is_set and getattr(getattr(node, "target", None), "id", None) == FILES
+
+
+def _files_at(place: Path, where: str) -> Iterator[Path]:
+    """Yield a file, or the visible files below a folder. A link to nothing is refused: it may be an unfinished download."""
+    try:
+        below = list(files_below(place)) if place.is_dir() else [place]
+    except DataFileInvalid as error:
+        raise TaskInvalid(f"{where}: {error}") from error
+    folders = {place, *(path.parent for path in below)} if place.is_dir() else set()
+    links = [path for folder in folders for path in folder.iterdir() if not path.name.startswith(".")]
+    if odd := [path for path in (place, *sorted(links)) if not (path.is_file() or path.is_dir())]:
+        raise TaskInvalid(f"{where}, but {odd[0]} is neither a file nor a link to one: replace or remove it")
+    yield from (path for path in below if path.parent.name != BYTECODE)

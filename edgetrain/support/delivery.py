@@ -1,0 +1,24 @@
+"""How the files that a trainer names reach the process that runs it."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, NoReturn
+
+from edgetrain.errors import ProgramInvalid
+
+
+@dataclass(frozen=True)
+class Delivery:
+    """`pieces` returns the content with a SHA-256. The trainer gets a copy below `folder`, by default in the temporary directory."""
+
+    pieces: Callable[[str], Iterable[bytes]]
+    folder: Path | None = None
+
+
+def undelivered(sha256: str) -> NoReturn:
+    """Raise `ProgramInvalid` for a file that the work does not include."""
+    raise ProgramInvalid(f"the trainer names a file with the SHA-256 {sha256}, which was not delivered with it")
+
+
+NO_FILES: Final = Delivery(undelivered)

@@ -1,0 +1,137 @@
+"""A trainer's named files reach a device and a site: once, whole, and only if the owner allows the code."""
+
+from contextlib import nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from edgetrain import keys, limits
+from edgetrain.contracts import Ticket, program_hash
+from edgetrain.contracts.trainers import contents_of
+from edgetrain.errors import ApiUnavailable
+from edgetrain.federated import weights
+from edgetrain.federated.protocol.features import FEATURES, required_features
+from edgetrain.runtime.trainers.program import load_program
+from edgetrain.site.courier import Courier
+from edgetrain.site.places import in_folders
+from edgetrain.site.policy_file import policy_of
+from edgetrain.site.serving import work_once
+from edgetrain.site.worker import Worker
+from edgetrain.stores.folder import FolderStore
+from tests.unit.device.conftest import Client
+from tests.unit.fakes.trainer_files import STEP, built_from, trainer_in
+from tests.unit.owner.owners import OnServer
+
+DAY = 86_400
+
+
+@dataclass
+class Owner:
+    """A device, or a site on a server. Each turn is that of a new process."""
+
+    client: Client
+    is_site: bool
+    days: int = 0
+
+    def offer(self, file: Path) -> None:
+        built, cloud = built_from(file), self.client.cloud
+        self.code, named = built.spec.trainer.code, contents_of(built.spec.trainer)
+        self.files = {name: cloud.file(b"".join(built.delivery.pieces(one.sha256))) for name, one in named.items()}
+        program, spec = (cloud.file(built.files[name]) for name in (keys.TRAINER_FILE, keys.SPEC_FILE))
+        self.terms = {"program": program, "spec": spec, "trainer": self.code, "files": tuple(self.files.values())}
+        self.program = program_hash(program.sha256, spec.sha256)
+
+    def turn(self, number: int, **changes) -> float | None:
+        """Return what the counted update adds to the bias."""
+        cloud, before = self.client.cloud, len(self.client.cloud.counted)
+        ticket = cloud.open_round(number, **self.terms | changes)
+        self._as_site() if self.is_site else self._as_device(ticket)
+        return None if len(cloud.counted) == before else round(float(weights.decode(cloud.counted[-1])["bias"][0]), 3)
+
+    def downloads(self, name: str) -> int:
+        return self.client.cloud.asked.count(self.files[name].sha256)
+
+    def copies(self, name: str) -> list[Path]:
+        return list(self.client.folder.rglob(f"{self.files[name].sha256}*"))
+
+    def _as_device(self, ticket: Ticket) -> None:
+        self.client._load = load_program
+        self.client.start(codes=[self.code]).take_part(ticket)
+
+    def _as_site(self) -> None:
+        toy = {"data": "data", "programs": [self.program], "trainers": [self.code], "min_examples": 5}
+        policy, folder = policy_of({"name": "porch", "tasks": {"toy": toy}}, "policy"), self.client.folder
+        store, api, clock = FolderStore(folder / "site"), OnServer(self.client), lambda: 1.8e9 + self.days * DAY
+        courier = Courier(store, self.client.cloud, clock)
+        courier._call = lambda _, call: call(api)
+        work_once(store, courier, Worker(store, in_folders(folder), clock, load=load_program), policy)
+
+
+@pytest.fixture(params=["device", "site"])
+def owner(request: pytest.FixtureRequest, tmp_path: Path) -> Owner:
+    made = Owner(Client(tmp_path), request.param == "site")
+    made.offer(trainer_in(tmp_path / "app"))
+    return made
+
+
+def test_each_content_is_downloaded_once(owner: Owner, tmp_path: Path) -> None:
+    assert [owner.turn(1), owner.turn(2)] == [STEP] * 2
+    assert owner.downloads("config.json") == 1
+    earlier = owner.copies("config.json")
+    owner.offer(trainer_in(tmp_path / "changed", config="1"))
+    assert owner.turn(3) == STEP / 2
+    assert [owner.downloads(name) for name in owner.files] == [1, 1]
+    assert [path.exists() for path in earlier] == [owner.is_site]  # a site's inbox expires
+
+
+def test_code_that_changes_a_file_changes_only_its_own_copy(owner: Owner, tmp_path: Path) -> None:
+    file = trainer_in(tmp_path / "changing")
+    file.write_text(file.read_text().replace("    return", '    (HERE / "config.json").write_text("1")\n    return'))
+    owner.offer(file)
+    assert [owner.turn(1), owner.turn(2), owner.downloads("config.json")] == [STEP, STEP, 1]
+
+
+def test_a_damaged_copy_is_downloaded_again(owner: Owner) -> None:
+    owner.turn(1)
+    (copy,) = owner.copies("config.json")
+    copy.write_text("1")
+    assert [owner.turn(2), owner.downloads("config.json")] == [STEP, 2]
+
+
+def test_an_interrupted_download_leaves_nothing_and_finished_ones_stay(owner: Owner) -> None:
+    cloud = owner.client.cloud
+    cloud.instead[owner.files["config.json"].sha256] = b""
+    with pytest.raises(ApiUnavailable) if owner.is_site else nullcontext():
+        assert owner.turn(1) is None
+    assert not owner.copies("config.json")
+    assert not list(owner.client.folder.glob("site/inbox/*/files/.*"))
+    cloud.instead.clear()
+    assert [owner.turn(2), owner.downloads("base/model.safetensors")] == [STEP, 1]
+
+
+def test_nothing_is_downloaded_for_code_that_is_not_allowed(owner: Owner) -> None:
+    owner.code = "a" * 64
+    assert [owner.turn(1), *map(owner.downloads, owner.files)] == [None, 0, 0]
+
+
+def test_a_ticket_with_other_files_than_its_program_is_refused(owner: Owner) -> None:
+    other = owner.client.cloud.file(b"1")
+    assert owner.turn(1, files=(owner.files["base/model.safetensors"], other)) is None
+    assert other.sha256 not in owner.client.cloud.asked
+
+
+@pytest.mark.parametrize("owner", ["site"], indirect=True)
+def test_a_site_copies_a_file_again_before_it_could_expire_in_use(owner: Owner) -> None:
+    counts = []
+    for number, owner.days in enumerate((0, limits.SITE_WORK_DAYS - 3, limits.SITE_WORK_DAYS - 2), 1):
+        assert owner.turn(number) == STEP
+        counts.append(owner.downloads("config.json"))
+    assert counts == [1, 1, 2]
+
+
+@pytest.mark.parametrize("owner", ["device"], indirect=True)
+def test_only_a_ticket_with_files_has_the_field_and_requires_the_feature(owner: Owner) -> None:
+    with_files, without = (owner.client.cloud.open_round(**owner.terms | given) for given in ({}, {"files": ()}))
+    assert set(required_features(with_files)) - set(required_features(without)) == {"trainer_files"} <= FEATURES
+    assert "files" not in without.model_dump()
