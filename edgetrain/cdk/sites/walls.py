@@ -33,6 +33,7 @@ WAKE: Final = Objects(reads=(WAKES,), writes=(WAKES,))
 COURIER: Final = Objects(
     reads=(IDENTITY, INBOX, OUTBOX, AUDIT),
     writes=(IDENTITY, INBOX, AUDIT),
+    writes_parts=(layout.trainer_files("*") + "*",),
     lists=(CONTROL,),
     lists_versions=(IDENTITY,),
     deletes_versions=(IDENTITY,),
