@@ -1,7 +1,8 @@
-"""The example in scikit-learn trains on devices, and in a site's job, with masks."""
+"""The example in scikit-learn trains on devices, and in a site's job, with masks. A file beside its code reaches them."""
 
 import hashlib
 import io
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +11,7 @@ import numpy as np
 import pytest
 from sklearn.datasets import load_digits
 
+from edgetrain import limits
 from edgetrain.sdk.cloud.accounts import start_account
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.reporter import SILENT
@@ -23,6 +25,19 @@ FILE, TASK = PROJECT / "examples/own_trainer/sklearn_digits.py", "sklearn_digits
 ACCOUNT, BUCKET = "131334345757", "ward-trainer"
 EDGETRAIN = (sys.executable, "-m", "edgetrain.cli")
 X, Y = load_digits().data / 16, load_digits().target
+
+
+@pytest.fixture
+def trainer(tmp_path: Path) -> Path:
+    """Return the example, which now needs a file that is uploaded in parts."""
+    (base := tmp_path / "trainer/base").mkdir(parents=True)
+    (base / "model.safetensors").write_bytes(b"base")
+    os.truncate(base / "model.safetensors", size := limits.PART_BYTES + 1)
+    needs = f'assert (Path(__file__).parent / "base/model.safetensors").stat().st_size == {size}'
+    (file := base.parent / FILE.name).write_text(
+        f'{FILE.read_text()}from pathlib import Path\nfiles = ["base"]\n{needs}\n'
+    )
+    return file
 
 
 def folder_with(folder: Path, part: int) -> Path:
@@ -42,9 +57,11 @@ def check(cloud: Cloud, run_id: str, weights: dict) -> None:
     assert np.mean((X[2::3] @ weights["coef"].T + weights["intercept"]).argmax(1) == Y[2::3]) > 0.85
 
 
-def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, tmp_path: Path) -> None:
+def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:
     operator, devices = Deployment(lambda: cloud.connection, SILENT), []
-    run = operator.federate(FILE, rounds=1, devices=2, min_clients=2, secure_aggregation=True, device_wait_seconds=120)
+    run = operator.federate(
+        trainer, rounds=1, devices=2, min_clients=2, secure_aggregation=True, device_wait_seconds=120
+    )
     try:
         for part in range(2):
             enrolled_device(cloud, f"trainer-{part}", own := tmp_path / f"device-{part}")
@@ -58,7 +75,7 @@ def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, 
                 "--rounds",
                 "1",
             )
-            devices.append(subprocess.Popen([*EDGETRAIN, "device", "train", *words, "--allow-code", FILE]))
+            devices.append(subprocess.Popen([*EDGETRAIN, "device", "train", *words, "--allow-code", trainer]))
         result = run.wait()
     finally:
         for device in devices:
@@ -75,7 +92,7 @@ def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, 
     assert last.metrics == pytest.approx(expected, rel=1e-4)
 
 
-def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, tmp_path: Path) -> None:
+def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:
     operator, body = Deployment(lambda: cloud.connection, SILENT), io.BytesIO()
     s3 = start_account(cloud.data_dir, ACCOUNT, region="us-east-1").client("s3")
     np.savez(body, x=X[::3], y=Y[::3])
@@ -86,7 +103,7 @@ def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, tmp_path: Path)
     for name, (account, data, settings) in sites.items():
         file = tmp_path / name / "site.toml"
         new_site(
-            operator.sites.invite(name, task=FILE, account=account, server=not account), data, file, progress=False
+            operator.sites.invite(name, task=trainer, account=account, server=not account), data, file, progress=False
         )
         file.write_text(settings + file.read_text().replace("# trainers", 'order = "seed"\ntrainers'))
         site = open_site(file, data_dir=cloud.data_dir, progress=False)
@@ -95,7 +112,7 @@ def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, tmp_path: Path)
         site.join()
     server = subprocess.Popen([*EDGETRAIN, "site", "serve"], cwd=tmp_path / "own-server")
     try:
-        result = operator.federate(FILE, rounds=1, sites=list(sites), secure_aggregation=True).wait()
+        result = operator.federate(trainer, rounds=1, sites=list(sites), secure_aggregation=True).wait()
     finally:
         server.kill()
         server.wait()
