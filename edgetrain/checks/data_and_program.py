@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol
 
 from edgetrain.contracts import AT_SITES, TABLE_COLUMNS, DataIndex, TaskSpec, TensorSpec
+from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.errors import TaskChanged
 
 #: Number of labels that a message lists. Of more labels, it shows only the first that differs.
@@ -49,6 +50,11 @@ def check_belong(index: DataIndex, trained: Trained, whose: str, task: str) -> N
         TaskChanged: they differ. The message has both values, and the command that fixes it.
     """
     differing = difference(index, trained)
+    if differing is not None and trained.x == NO_INPUT:
+        raise TaskChanged(
+            f"task {index.task!r} has imported data, and {whose} now reads its own with `read`: give it another name, as in "
+            f'name = "{index.task}_2"'
+        )
     if differing is not None:
         stored, wanted = differing
         by_file = "" if task.endswith(".py") else " (for a task of your own, give its file)"

@@ -117,6 +117,8 @@ class RunRecord(Contract):
     client_means: tuple[str, ...] | None = optional(
         "With a trainer: the metrics that are means over clients. Earlier versions did not write it."
     )
+    #: What clients need for the run's program (`edgetrain.federated.protocol.features`).
+    program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     example_uses: ExampleUses | None = optional()
     site_needs: SiteNeeds | None = optional()
     examples: int | None = optional()

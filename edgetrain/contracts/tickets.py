@@ -250,6 +250,7 @@ class OpenRound(RoundTerms):
     weights: StoredFile
     files: tuple[StoredFile, ...] = Field(default=(), exclude_if=lambda files: not files)
     strategy: StoredFile | None = optional()
+    program_features: tuple[str, ...] = Field(default=(), exclude_if=lambda names: not names)
     #: Of a private run: the most rounds that one client may take part in.
     device_rounds: int | None = optional()
     measuring: Measuring | None = optional()

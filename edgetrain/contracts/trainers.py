@@ -54,6 +54,11 @@ class TrainerSpec(Contract):
     files: dict[str, TrainerFile] = Field(default_factory=dict, exclude_if=lambda files: not files)
     reads: bool = Field(default=False, exclude_if=lambda reads: not reads)
 
+    @property
+    def has_own_order(self) -> bool:
+        """Return whether only the code decides the order of the examples and the steps: it reads them, and takes no `batches`."""
+        return self.reads and "batches" not in self.takes
+
 
 def contents_of(trainer: TrainerSpec | None) -> dict[str, TrainerFile]:
     """Return each content that is delivered with a program once, by one of its names."""

@@ -13,8 +13,10 @@ from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, contents_of, own_test_set
 from edgetrain.device.memory import usable_memory
-from edgetrain.errors import DataFileInvalid
-from edgetrain.owner.data import as_setting, examples_in, folder_of
+from edgetrain.errors import DataFileInvalid, TicketDeclined
+from edgetrain.owner.data import as_setting, examples_in, folder_of, read_by_trainer
+from edgetrain.runtime.own_data import OwnData
+from edgetrain.runtime.programs import Program
 from edgetrain.text.folders import files_below
 from edgetrain.text.printable import shortened
 from edgetrain.text.remarks import Remarks
@@ -22,6 +24,8 @@ from edgetrain.text.remarks import Remarks
 OWNER: Final = "device"
 #: Pictures are in memory twice while some are held out, or their folder is read again.
 COPIES: Final = 2
+#: Endings of files that are most likely meant for our own readers.
+USUAL: Final = (".npz", ".csv")
 
 
 def as_in_a_policy(name: str, value: str) -> str:
@@ -33,9 +37,12 @@ class DataFolder:
     """The examples in a folder. `refresh` reads the files again if one has changed, and decodes only the pictures that are new.
 
     The task is known only when there is work. Until then the files are checked and counted as far as that is possible without it.
+    If it `may_be_own`, a trainer whose `read` takes any files, they are not opened before.
     """
 
-    def __init__(self, folder: Path, say: Callable[[str], None], settings: SiteData | None = None) -> None:
+    def __init__(
+        self, folder: Path, say: Callable[[str], None], settings: SiteData | None = None, *, may_be_own: bool = False
+    ) -> None:
         """Read the files, with the `settings` of a policy if there is one.
 
         Raises:
@@ -45,8 +52,14 @@ class DataFolder:
         self._words = as_in_a_policy if settings is None else as_setting
         self._told, self._decoded = set[str](), Decoded()
         self._read: tuple[TaskSpec, ClientExamples] | None = None
+        self._may_be_own, self._is_own = may_be_own, False
         self._marks = self._look()
-        self._open(None)
+        try:
+            self._open(None)
+        except DataFileInvalid as error:
+            if not self._marks or any(file.suffix.lower() in USUAL for file in self._marks):
+                raise
+            raise DataFileInvalid(f"{error}. For a trainer that reads its own data, allow its code") from error
 
     def __len__(self) -> int:
         return self._count
@@ -61,6 +74,27 @@ class DataFolder:
         except (DataFileInvalid, OSError) as error:  # a file may be deleted meanwhile
             self._say(f"{error}; training continues with the previous data")
 
+    def read_by(self, program: Program, client: str, least_tests: int | None = None) -> ClientExamples:
+        """Return the examples that an allowed trainer's own `read` finds now. For `least_tests` see `examples`.
+
+        Raises:
+            DataFileInvalid: it fails the first time, or a setting cannot be applied.
+            TicketDeclined: it fails later. A file may still be incomplete, so the device goes on.
+        """
+        try:
+            read = read_by_trainer(self._path, program, client, self._settings, self._words)
+        except DataFileInvalid as error:
+            if self._is_own:
+                raise TicketDeclined(str(error)) from error
+            raise
+        self._tell(read.notes)
+        self._read, self._count, self._is_own = None, len(read.x), True
+        if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
+            return read
+        whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run
+        self._count = len(whole)
+        return self._for_run(replace(read, x=whole, test_x=whole[:0]), least_tests)
+
     def examples(self, spec: TaskSpec, least_tests: int | None = None) -> ClientExamples:
         """Return the examples in the program's format. With `least_tests`, a folder without a test set holds out one of at least this size.
 
@@ -68,6 +102,9 @@ class DataFolder:
             DataFileInvalid: a file belongs to another task.
         """
         read = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
+        return self._for_run(read, least_tests)
+
+    def _for_run(self, read: ClientExamples, least_tests: int | None) -> ClientExamples:
         if least_tests is None or len(read.test_x):
             unused = least_tests is None and len(read.test_x)
             self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
@@ -93,11 +130,11 @@ class DataFolder:
         folder.options = replace(
             folder.options, hold_out=HoldOut(0), has_share=False, validates=False, decoded=self._decoded
         )
-        if spec is None:
-            with for_the_owner(self._words):
-                self._count = self._counted(folder)
-        else:
+        if spec is not None:
             self._keep(folder, spec)
+        elif not self._is_own:
+            with for_the_owner(self._words):
+                self._count = len(self._marks) if self._may_be_own and self._marks else self._counted(folder)
         self._folder = folder
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:

@@ -173,7 +173,9 @@ def open_training(
 
 
 def _examples(data: Path, terms: Terms, say: Callable[[str], None]) -> DataFolder:
-    return DataFolder(data, say, None if terms.home is None else terms.rules.read)
+    return DataFolder(
+        data, say, None if terms.home is None else terms.rules.read, may_be_own=bool(terms.rules.trainers)
+    )
 
 
 @contextmanager

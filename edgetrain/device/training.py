@@ -199,7 +199,12 @@ class Trainer:
             min(until, began + limits.DOWNLOAD_SECONDS), lambda: self._download(ticket, model)
         )
         asked = ticket.measuring if self.terms.shares_metrics else None
-        examples = self._data.examples(spec, None if asked is None else max(asked.least_examples, allowed.min_group))
+        rules.check_own_order(allowed, spec)
+        least_tests = None if asked is None else max(asked.least_examples, allowed.min_group)
+        if spec.reads_own_data:
+            examples = self._data.read_by(self._turns.program_of(model), ticket.client, least_tests)
+        else:
+            examples = self._data.examples(spec, least_tests)
         can_measure = asked is not None and examples.test_people >= allowed.min_group
         if ticket.is_evaluation and not can_measure:
             raise TicketDeclined("this device has no test set whose metrics it shares")

@@ -7,14 +7,19 @@ from typing import Final
 from edgetrain.contracts import SiteData, TaskSpec
 from edgetrain.datasets.one_client import ClientExamples, described_task, for_the_owner, read_client
 from edgetrain.datasets.opening import Folder, FolderOptions, FormatName, open_folder
+from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.tabular.files import TableOptions, Tables
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut
-from edgetrain.errors import DataFileInvalid
+from edgetrain.errors import DataFileInvalid, DataInvalid
+from edgetrain.runtime.own_data import Reader
+from edgetrain.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.tables.reading import Reading
 from edgetrain.tables.sheets import ENDINGS, PARQUET
 from edgetrain.text.option_words import Words, as_flag
 
 ALWAYS: Final = ("format", "test_share", "test_by")
+#: The settings that apply if a trainer reads the files itself.
+WITH_READ: Final = ("test_share", "test_by", "test_last")
 #: Format -> the settings that it has, in addition to those of `ALWAYS`.
 SETTINGS: Final[Mapping[FormatName, set[str]]] = {
     "csv": set(SiteData.model_fields),
@@ -40,6 +45,11 @@ def as_setting(name: str, value: str) -> str:
     return f'{name} = "{value}"' if value else name
 
 
+def hold_out_of(options: SiteData) -> HoldOut:
+    """Return the owner's choice of test examples."""
+    return (HoldOut if options.test_by == "position" else StableHoldOut)(options.test_share, last=options.test_last)
+
+
 def folder_of(path: Path, options: SiteData, client: str) -> Folder:
     """Open a folder as the data of one client.
 
@@ -59,9 +69,7 @@ def folder_of(path: Path, options: SiteData, client: str) -> Folder:
         FolderOptions(
             format=options.format,
             owner=client,
-            hold_out=(HoldOut if options.test_by == "position" else StableHoldOut)(
-                options.test_share, last=options.test_last
-            ),
+            hold_out=hold_out_of(options),
             has_share=options.test_share != SiteData().test_share,
             tables=TableOptions(
                 reading,
@@ -83,6 +91,31 @@ def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) 
     return examples_in(opened, spec, options, as_setting)
 
 
+def read_by_trainer(
+    folder: Path, program: Program, client: str, options: SiteData, words: Words = as_setting
+) -> ClientExamples:
+    """Read a folder with the trainer's own `read`. The caller has checked that its code is allowed.
+
+    Raises:
+        DataFileInvalid: `read` fails, or a setting cannot be applied. The message may quote the files, so it is only for the owner.
+        DataInvalid: the program is not a trainer.
+    """
+    if not isinstance(program, SelfTrainingProgram):
+        raise DataInvalid(f"task {program.spec.task} has no trainer: expected one with `read`")
+    check_own_settings(options)
+    with for_the_owner(words):
+        return read_own(program, folder, Reader(client), hold_out_of(options), has_share=bool(_given(options)))
+
+
+def check_own_settings(options: SiteData) -> None:
+    """Raise `DataFileInvalid` for a setting that has no effect on a trainer's own `read`."""
+    if unused := [name for name in _given(options) if name not in WITH_READ]:
+        raise DataFileInvalid(
+            f"{unused[0]} is set, but the task's trainer reads the files itself, so it has no effect: remove it, and leave in the folder "
+            "only what the code may see"
+        )
+
+
 def examples_in(folder: Folder, spec: TaskSpec, options: SiteData, words: Words) -> ClientExamples:
     """Read a folder that was opened with these settings.
 
@@ -94,9 +127,13 @@ def examples_in(folder: Folder, spec: TaskSpec, options: SiteData, words: Words)
     return read_client(folder, spec, words)
 
 
+def _given(options: SiteData) -> list[str]:
+    return [name for name, value in options if value != SiteData.model_fields[name].default]
+
+
 def _check_settings(chosen: FormatName, options: SiteData) -> None:
-    for name, value in options:
-        if value != SiteData.model_fields[name].default and name not in {*ALWAYS, *SETTINGS[chosen]}:
+    for name in _given(options):
+        if name not in {*ALWAYS, *SETTINGS[chosen]}:
             raise DataFileInvalid(f"{name} is set, but data in the format {chosen} have no such setting: remove it")
 
 

@@ -11,9 +11,9 @@ import numpy as np
 from edgetrain.contracts import ClientSettings, ModelOrder, RoundTerms, TaskPolicy, TaskSpec
 from edgetrain.datasets.client_parts import rows_of
 from edgetrain.datasets.one_client import Array, ClientExamples
-from edgetrain.errors import DataInvalid
+from edgetrain.errors import DataInvalid, WorkRefused
 from edgetrain.owner import layout
-from edgetrain.runtime.own_data import Inputs
+from edgetrain.runtime.own_data import Inputs, OwnData
 from edgetrain.runtime.private_steps import secret_draws
 from edgetrain.runtime.steps import EvenBatches, Rows
 from edgetrain.runtime.updates import OwnChoices, sample_for
@@ -81,9 +81,20 @@ def drawn_for(
     draws, least = own_draws(), least_batch(rules, spec)
     # A sample that lacks only a few rows would differ from all rows by just these.
     size = count if count <= terms.max_examples else max(1, min(terms.max_examples, count - least))
-    # A task's own trainer may ignore the batches, and take the rows as they come.
-    rows = draws.permutation(count)[:size] if size < count or spec.trainer is not None else None
+    # A task's own trainer may ignore the batches, and take the rows as they come. One with `read` gets its object as it is.
+    is_shuffled = spec.trainer is not None and not spec.reads_own_data
+    rows = draws.permutation(count)[:size] if size < count or is_shuffled else None
     return _taken(examples, rows, OwnChoices(size, draws, partial(EvenBatches.of, least=least)))
+
+
+def check_sample(x: Inputs, count: int) -> None:
+    """Raise `WorkRefused` if `x` is a sample of `count` examples that cannot be taken."""
+    if isinstance(x, OwnData) and len(x) < count and not x.is_divisible:
+        raise WorkRefused(
+            f"the round accepts fewer than the {count:,} examples, and what the trainer's read returns is not indexed by number: "
+            "ask the operator for a higher --max-device-examples",
+            code="data",
+        )
 
 
 def _for_noise(terms: RoundTerms, examples: ClientExamples) -> Drawn:

@@ -83,6 +83,19 @@ def check_code(rules: TaskPolicy, terms: RoundTerms) -> None:
         )
 
 
+def check_own_order(rules: TaskPolicy, spec: TaskSpec) -> None:
+    """Check that a policy does not rely on the order or the steps of a trainer that decides them itself."""
+    if spec.trainer is None or not spec.trainer.has_own_order:
+        return
+    relied = {"a secret order": rules.order in (None, "secret"), "min_steps": rules.min_steps > 1}
+    if unenforced := [name for name, is_set in relied.items() if is_set]:
+        raise WorkRefused(
+            f"{' and '.join(unenforced)} cannot be enforced, because {spec.trainer.file} makes its own batches: ask the operator for a "
+            'train with the parameter `batches`, or check its loop yourself, and write order = "trainer" and min_steps = 1',
+            code="data",
+        )
+
+
 def check_strategy_file(terms: RoundTerms, sha256: str | None) -> None:
     """Check that the file of a user's strategy is the one that the terms name, by which owners allow it."""
     if sha256 != (None if terms.settings.strategy is None else terms.settings.strategy.code):

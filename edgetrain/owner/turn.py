@@ -15,7 +15,7 @@ from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.strategies.client import ClientState
 from edgetrain.owner import rules
 from edgetrain.owner.client_state import StrategyStateFiles
-from edgetrain.owner.drawing import SecretOrder, drawn_for
+from edgetrain.owner.drawing import SecretOrder, check_sample, drawn_for
 from edgetrain.owner.handing_over import parse_spec, sent_update
 from edgetrain.runtime.metrics import tallies
 from edgetrain.runtime.metrics.noisy_tallies import noisy_tally_of
@@ -126,6 +126,7 @@ class Turns:
             peers=order.peers,
         )
         try:
+            check_sample(x, len(examples.x))
             rules.check_examples(allowed, choices.changed(model.terms.settings), len(x), persons)
             update = make_update(
                 program,

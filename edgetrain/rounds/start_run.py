@@ -26,6 +26,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTakenOver
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
+from edgetrain.federated.protocol.features import program_features
 from edgetrain.rounds.budget import can_afford_round
 from edgetrain.rounds.deleted_inputs import check_not_deleted
 from edgetrain.rounds.mask_seeds import masks_for
@@ -126,6 +127,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
         client_means=None if spec.trainer is None else () if is_pooled else spec.evaluated,
+        program_features=program_features(spec),
         origins=checked.origins,
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,

@@ -29,6 +29,7 @@ from edgetrain.sdk.reporter import Reporter
 from edgetrain.sdk.session import typed_task
 from edgetrain.sdk.tasks.proposals import task_for
 from edgetrain.tasks.base import Task, columns_of
+from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.partition import CLIENTS
 from edgetrain.tasks.registry import check_free, get_task, new_file
@@ -75,6 +76,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
     if isinstance(given.data, Split | ClientSource):
         _refuse(given, ("label_column", "client_column"), "this source of data")
         task = _task(given, None)
+        refuse_own_data(task)
         yield task, _with_test(task, given.data, given)
     elif given.data is None or isinstance(given.data, str | os.PathLike | DataOptions):
         options = _options(given)
@@ -94,11 +96,13 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
             if isinstance(given.task, str | os.PathLike)
             else nullcontext(_task(given, None)) as task
         ):
+            refuse_own_data(task)
             tables = TableSource(task, tables_of(options, frames), hold_out_of(options, given.seed))
             yield task, _with_test(task, tables, given)
     else:
         clients = _clients(given)
         task = _task(given, clients)
+        refuse_own_data(task)
         inputs = Inputs(task, given.earlier_columns(task.name) if given.earlier_columns else ())
         hold_out = HoldOut(TEST_SHARE if given.test is None else 0, given.seed, TESTED)
         source = MemorySource(inputs, clients, hold_out, are_owners=not _is_pooled(given))

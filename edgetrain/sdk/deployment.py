@@ -504,4 +504,4 @@ class Deployment:
 
     def _first_metric(self, task: object) -> str | None:
         known = self._session.imported.get(task) if isinstance(task, str) else None
-        return None if known is None else known.metrics[0]
+        return None if known is None else (*known.metrics, "loss")[0]

@@ -79,7 +79,7 @@ class TaskDocument(Document):
     title: str
     models: tuple[str, ...] = Field(description="The default first.")
     labels: tuple[str, ...]
-    example_shape: tuple[int, ...]
+    example_shape: tuple[int, ...] = Field(description="Empty if the task's trainer reads its own data.")
     client: ClientSettings
     kind: Kind = Field(description="Kind of prediction.")
     loss: str = Field(description="Keras name of the loss; `own` for a function of the task.")

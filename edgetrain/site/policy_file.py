@@ -24,6 +24,15 @@ from edgetrain.text.json_files import read_json
 POLICY_FILE: Final = "site.toml"
 COMMENT_WIDTH: Final = 118
 ASK_AGAIN: Final = "ask the operator for a new one (`edgetrain sites invite`)"
+OWN_ORDER: Final = (
+    "# The code makes its own batches, so this site can neither keep their order secret nor count the steps. Check its loop, too.",
+    'order = "trainer"',
+    "min_steps = 1",
+)
+OWN_READING: Final = (
+    "# The code reads the files itself, and the rules count the items that it returns (docs/trainer_data.md)."
+)
+PERSONS: Final = '# person_column = "patient_id"  # if a person has several rows: the rules then count people'
 #: Level of a setting in the file -> the settings there.
 LEVELS: Final[dict[int, type[Contract]]] = {1: SitePolicy, 3: TaskPolicy, 4: SiteData}
 #: Patterns of settings, in words.
@@ -129,19 +138,22 @@ def first_policy(
         ),
     ]
     for name, task in invitation.tasks.items():
+        trainer = None if task.spec is None else task.spec.trainer
+        reads, has_own_order = trainer is not None and trainer.reads, trainer is not None and trainer.has_own_order
         lines += [
             f"\n[tasks.{name}]",
             *_set(data=data[name], programs=[task.program] if task.program else []),
             *_trainer(task, in_account=invitation.account is not None),
-            *_set(min_examples=defaults.min_examples, min_steps=defaults.min_steps),
+            *_set(min_examples=defaults.min_examples),
+            *(OWN_ORDER if has_own_order else _set(min_steps=defaults.min_steps)),
             *_comment(keeper_words(invitation.mask_keeper, invitation)),
             *_set(mask_keeper=invitation.mask_keeper, min_sites=2, rounds_per_day=defaults.rounds_per_day),
             "# Any of metrics, own_metrics, statistics and loss, which are exact; and noisy_metrics, which the budget covers.",
-            *_set(shares=shares),
+            *_set(shares=[share for share in shares if not reads or share != "statistics"]),
             *_set(min_group=defaults.min_group),
             f"\n[tasks.{name}.read]",
             *_set(test_share=defaults.read.test_share),
-            '# person_column = "patient_id"  # if a person has several rows: the rules then count people',
+            OWN_READING if reads else PERSONS,
         ]
     return "\n".join(lines) + "\n"
 

@@ -22,7 +22,6 @@ from edgetrain.contracts import (
     SiteResult,
     StoredFile,
     TaskPolicy,
-    TaskSpec,
 )
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import (
@@ -35,10 +34,10 @@ from edgetrain.errors import (
 from edgetrain.federated import weights
 from edgetrain.federated.masking.tallies import tally_for
 from edgetrain.owner import layout, rules
-from edgetrain.owner.data import read_examples
+from edgetrain.owner.data import read_by_trainer, read_examples
 from edgetrain.owner.handing_over import program_of, read_order, write_output
 from edgetrain.owner.turn import Turns
-from edgetrain.runtime.programs import Load, load_built
+from edgetrain.runtime.programs import Load, Program, load_built
 from edgetrain.site import describing
 from edgetrain.site.alone import compare
 from edgetrain.site.places import OpenData, as_placed
@@ -91,7 +90,7 @@ class Worker:
             if model is not None and model.first is not None:
                 allowed = self._allowed(policy, order)
                 program = self._turns.program_of(model)
-                examples, _ = self._examples_of(order, allowed, program.spec, [])
+                examples, _ = self._examples_of(order, allowed, program, [])
                 first, shared = weights.decode(self._read(model.first)), weights.decode(last)
                 own = self._turns.state_of(order, model)
                 personal = own.own_model(program.spec, shared, own.read(notes.append))
@@ -153,7 +152,7 @@ class Worker:
         if model is None:
             folder, data = self._folder_of(order.terms.task, allowed)
             return SiteOutput(result=_described(folder, order, allowed), data=data), b""
-        examples, data = self._examples_of(order, allowed, self._turns.program_of(model).spec, notes)
+        examples, data = self._examples_of(order, allowed, self._turns.program_of(model), notes)
         if policy.max_epsilon or policy.max_example_epsilon or model.terms.settings.example_privacy:
             self._store.put_once(layout.begun(attempt), b"")  # from here on, a failure costs as much as a result
         try:
@@ -179,14 +178,21 @@ class Worker:
         return SiteOutput(result=result, update=output.update, data=data), update
 
     def _examples_of(
-        self, order: SiteOrder, allowed: TaskPolicy, spec: TaskSpec, notes: list[str]
+        self, order: SiteOrder, allowed: TaskPolicy, program: Program, notes: list[str]
     ) -> tuple[ClientExamples, str]:
+        spec = program.spec
+        rules.check_own_order(allowed, spec)
         folder, data = self._folder_of(order.terms.task, allowed)
         wanted = (folder, data, spec, allowed.read, order.site)
-        if self._examples is None or self._examples[0] != wanted:
+        is_new = self._examples is None or self._examples[0] != wanted
+        # A trainer's `read` may find other examples although no visible file has changed.
+        if self._examples is None or is_new or spec.reads_own_data:
             self._examples = None  # so that two data sets are never in memory
-            self._examples = wanted, read_examples(folder, spec, order.site, allowed.read)
-            notes += self._examples[1].notes
+            if spec.reads_own_data:
+                self._examples = wanted, read_by_trainer(folder, program, order.site, allowed.read)
+            else:
+                self._examples = wanted, read_examples(folder, spec, order.site, allowed.read)
+            notes += self._examples[1].notes if is_new else ()
         return self._examples[1], data
 
     def _read(self, file: StoredFile) -> bytes:

@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from edgetrain.checks.sentences import sentence_of, short
 from edgetrain.contracts import ClientSettings, Contract, TensorSpec
-from edgetrain.contracts.trainers import without_keras
+from edgetrain.contracts.trainers import without_arrays, without_keras
 from edgetrain.errors import EdgetrainError, TaskInvalid, UsageError
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.examples import checked_examples, checked_weights
@@ -45,6 +45,12 @@ def refuse_trainer(task: Task) -> None:
     """Raise `UsageError` if the task has no Keras model."""
     if task.is_trainer:
         raise UsageError(without_keras(task.name))
+
+
+def refuse_own_data(task: Task) -> None:
+    """Raise `UsageError` if the task takes no examples that Edgetrain has read."""
+    if task.reads_own_data:
+        raise UsageError(without_arrays(task.name, "it takes no imported data, tables or arrays"))
 
 
 def build_model(task: Task, name: str) -> Any:

@@ -287,7 +287,7 @@ def train(
             "--data",
             metavar="DIR",
             help="Folder with your examples: .npz files with arrays x and y, tables with the task's columns, pictures in one folder "
-            "per class, or pictures with boxes. They stay on this machine.",
+            "per class, pictures with boxes, or whatever a trainer's own `read` takes. They stay on this machine.",
             show_default=False,
         ),
     ] = None,

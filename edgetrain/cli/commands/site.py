@@ -78,11 +78,25 @@ def new(
 
 
 @group.command()
-def check(*, policy: Policy = POLICY, site_stack: SiteStackOption = None, data_dir: Path | None, as_json: bool) -> None:
+def check(
+    *,
+    code: Annotated[
+        list[Path] | None,
+        typer.Option(
+            metavar="FILE",
+            help="Your copy of a trainer that has its own `read`. It is run here, if the policy allows its hash.",
+            show_default=False,
+        ),
+    ] = None,
+    policy: Policy = POLICY,
+    site_stack: SiteStackOption = None,
+    data_dir: Path | None,
+    as_json: bool,
+) -> None:
     """Read your data as the site would, and show what would leave. Nothing is sent."""
     from edgetrain.cli.display.site_log import show_check
 
-    checked = _site(policy, data_dir, site_stack).check()
+    checked = _site(policy, data_dir, site_stack).check(code=code or ())
     if as_json:
         console.emit(checked)
     else:

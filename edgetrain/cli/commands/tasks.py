@@ -77,8 +77,8 @@ def show(
     rows = [
         ("task", document.name),
         ("title", document.title),
-        ("example shape", " x ".join(map(str, document.example_shape))),
-        ("labels", ", ".join(document.labels)),
+        ("example shape", " x ".join(map(str, document.example_shape)) or "whatever the task's read returns"),
+        ("labels", ", ".join(document.labels) or "none"),
         ("models", ", ".join(document.models) + (" (the first is the default)" if for_own is None else by_data)),
         ("training engine", ENGINES[document.engine]),
     ]
@@ -257,7 +257,7 @@ def describe(task: "Task") -> "TaskDocument":
         title=task.title,
         models=tuple(models_of(task)),
         labels=task.labels,
-        example_shape=task.x.shape,
+        example_shape=() if task.reads_own_data else task.x.shape,
         client=task.client,
         kind=task.kind,
         loss=loss_named(task.loss) or str(task.loss),

@@ -21,7 +21,7 @@ def show_check(checked: "SiteCheckDocument") -> None:
     """Print each task's examples, and what would leave."""
     for task in checked.tasks:
         found = (
-            "tables"
+            ("tables" if task.program is None else "files")
             if task.examples is None
             else f"{task.examples:,} examples for training and {task.test_examples:,} for testing"
         )

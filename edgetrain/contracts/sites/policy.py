@@ -47,9 +47,10 @@ class TaskPolicy(Contract):
     )
     shares: tuple[Share, ...] = Field(default=(), description="What may leave besides updates.")
     min_group: int = Field(default=10, ge=1, description="Nothing is reported about fewer examples.")
-    order: Literal["secret", "seed"] | None = optional(
+    order: Literal["secret", "seed", "trainer"] | None = optional(
         "What decides the order of the examples without DP-SGD. `seed` gives a simulation's batches, and lets the operator single out "
-        "rows. Default: `secret` at a site, `seed` on a device."
+        "rows. `trainer` is `secret`, but accepts a trainer with `read` that makes its own batches. Default: `secret` at a site, "
+        "`seed` on a device."
     )
     read: SiteData = Field(default=SiteData(), description="How the files are read.")
 

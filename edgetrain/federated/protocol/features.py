@@ -10,6 +10,7 @@ from edgetrain.contracts import (
     OpenRound,
     OptimizerName,
     RoundTerms,
+    TaskSpec,
     Ticket,
     UpdateFormatName,
 )
@@ -30,6 +31,13 @@ STRATEGY, CODE = "strategy_", "code_"
 TRAINER: Final = "trainer"
 #: Its ticket has `files`.
 TRAINER_FILES: Final = "trainer_files"
+#: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`, which the first clients of trainers know.
+TRAINER_2: Final = "trainer_2"
+FIRST_OF_TRAINERS: Final = frozenset({"file", "code", "takes", "uses_sgd", "dtypes"})
+FIRST_PARAMETERS: Final = frozenset(
+    {"epochs", "batch_size", "learning_rate", "momentum", "weight_decay", "clip_norm", "proximal_mu"}
+    | {"batches", "correct", "sample_weight", "seed"}
+)
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
 #: The features of this version's clients in Python.
@@ -39,6 +47,7 @@ FEATURES: Final = frozenset(
         MASKS_2,
         TRAINER,
         TRAINER_FILES,
+        TRAINER_2,
         *ClientSettings.model_fields,
         *get_args(OptimizerName),
         *get_args(UpdateFormatName),
@@ -56,6 +65,15 @@ def terms_for(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
     return {**terms.terms(), "masks": terms.masks.model_copy(update={"version": 1})}
 
 
+def program_features(spec: TaskSpec) -> tuple[str, ...]:
+    """Return the features that a client needs for a program, beyond those that a round's terms show."""
+    trainer = spec.trainer
+    is_known = trainer is None or (
+        trainer.model_dump().keys() <= FIRST_OF_TRAINERS and set(trainer.takes) <= FIRST_PARAMETERS
+    )
+    return () if is_known else (TRAINER_2,)
+
+
 def required_features(terms: RoundTerms) -> tuple[str, ...]:
     """Return the features that a client needs for these terms, sorted. A later setting is left out of JSON while it has its default."""
     used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
@@ -67,6 +85,8 @@ def required_features(terms: RoundTerms) -> tuple[str, ...]:
         choices |= {TRAINER, CODE + terms.trainer}
     if isinstance(terms, OpenRound | Ticket) and terms.files:
         choices.add(TRAINER_FILES)
+    if isinstance(terms, OpenRound):
+        choices |= set(terms.program_features)
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))
 
 

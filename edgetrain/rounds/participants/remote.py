@@ -91,6 +91,7 @@ def open_round(
         strategy=None if code is None else unchanging(keys.strategy_file(code)),
         weights=stored_file(stores.runs, model.key, model.sha256),
         device_rounds=most_rounds(run),
+        program_features=run.program_features,
     )
 
 

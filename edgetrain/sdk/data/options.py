@@ -296,7 +296,9 @@ class DataOptions:
         """
         from edgetrain.sdk.data.builtin_data import own_data
         from edgetrain.sdk.data.sources import source_of
+        from edgetrain.tasks.calls import refuse_own_data
 
+        refuse_own_data(task)
         return (
             own_data(task, self.clients, self.alpha, seed)
             if self.source() is None

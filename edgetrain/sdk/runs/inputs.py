@@ -172,7 +172,7 @@ def _first_metric(task: str | None) -> str:
     from edgetrain.tasks.registry import get_task
 
     try:
-        return DEFAULT_METRIC if task is None else get_task(task).metrics[0]
+        return DEFAULT_METRIC if task is None else (*get_task(task).metrics, "loss")[0]
     except TaskNotFound:
         return DEFAULT_METRIC
 

@@ -1,26 +1,63 @@
 """Check a site's data against its tasks, and say what its policy lets leave."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
-from edgetrain.datasets.one_client import described_task
-from edgetrain.errors import DataFileInvalid
+from edgetrain.datasets.one_client import ClientExamples, described_task
+from edgetrain.errors import DataFileInvalid, SiteInvalid, WorkRefused
 from edgetrain.federated.privacy.example_settings import uncovered_task
 from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, metrics_noise, noisy_metric
-from edgetrain.owner.data import folder_of, read_examples
+from edgetrain.owner.data import check_own_settings, folder_of, read_by_trainer, read_examples
+from edgetrain.owner.rules import check_own_order
+from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.documents import CheckedTask
 from edgetrain.sdk.sites.peer_words import masked_against, peer_warnings
 from edgetrain.sdk.sites.people import notes_on_people
 from edgetrain.site.describing import columns_of
 from edgetrain.site.places import OpenData, as_placed
 from edgetrain.site.plain_words import policy_words
+from edgetrain.tasks.files.trainer_file import code_of
+from edgetrain.text.folders import files_below
+
+
+def allowed_code(policy: SitePolicy, specs: Mapping[str, TaskSpec | None], files: Sequence[Path]) -> dict[str, Code]:
+    """Return the owner's copies of trainers with `read`, by their tasks. Nothing is executed.
+
+    Raises:
+        SiteInvalid: a file is not such a trainer of a task, or the policy does not allow it.
+    """
+    trainers = {task: spec.trainer for task in policy.tasks if (spec := specs.get(task)) and spec.trainer}
+    found = {}
+    for file, code in zip(files, map(code_of, files), strict=True):
+        tasks = [task for task, trainer in trainers.items() if trainer.code == code.sha256]
+        if not tasks:
+            wanted = ", ".join(f"{trainer.code} ({trainer.file})" for trainer in trainers.values())
+            remedy = (
+                f"expected {wanted}: get the operator's version" if wanted else "no task has a trainer: leave it out"
+            )
+            raise SiteInvalid(f"{file} has the hash {code.sha256}, and {remedy}")
+        for task in tasks:
+            if not trainers[task].reads:
+                raise SiteInvalid(f"{file} has no `read`, so the check does not run it: leave it out")
+            if code.sha256 not in policy.tasks[task].trainers:
+                raise SiteInvalid(
+                    f"{file} is not run, because tasks.{task}.trainers does not have {code.sha256}: read the code, and add its hash"
+                )
+            found[task] = code
+    return found
 
 
 def check_task(
-    policy: SitePolicy, task: str, spec: TaskSpec | None, open_data: OpenData, invitation: Invitation | None = None
+    policy: SitePolicy,
+    task: str,
+    spec: TaskSpec | None,
+    open_data: OpenData,
+    invitation: Invitation | None = None,
+    code: Code | None = None,
 ) -> CheckedTask:
-    """Read a task's data as the site does. Without a `spec` they have to be tables.
+    """Read a task's data as the site does. Without a `spec` they have to be tables. A trainer's `read` needs its allowed `code`.
 
     Raises:
         DataFileInvalid: they cannot be read, do not fit the task, or are too few for the policy.
@@ -29,13 +66,17 @@ def check_task(
     folder, _ = open_data(task, rules)
     notes = list(_warnings(policy, rules, spec))
     try:
-        examples = None if spec is None else read_examples(folder, spec, policy.name or "", rules.read)
+        examples = None if spec is None else _examples(folder, policy.name or "", rules, spec, code)
         columns, remarks = _description(folder, rules, spec)
         notes += notes_on_people(policy, rules, folder, spec, examples)
     except DataFileInvalid as error:
         raise DataFileInvalid(as_placed(str(error), {folder: rules})) from error
+    if spec is None or spec.trainer is None:
+        unread = "The task has no program yet, so the data were only read as tables"
+    else:
+        unread = f"The data were not read, because the task's code does that: allow it, and repeat this with --code {spec.trainer.file}"
     if examples is None:
-        notes.insert(0, "The task has no program yet, so the data were only read as tables")
+        notes.insert(0, unread)
     else:
         if examples.people < rules.min_examples:
             counted = "training examples" if examples.persons is None else "people to train on"
@@ -61,6 +102,18 @@ def check_task(
     )
 
 
+def _examples(folder: Path, site: str, rules: TaskPolicy, spec: TaskSpec, code: Code | None) -> ClientExamples | None:
+    """Return the examples, or None if only code that is not at hand can read them."""
+    if not spec.reads_own_data:
+        return read_examples(folder, spec, site, rules.read)
+    if code is not None:
+        return read_by_trainer(folder, load_program(code.archive(), spec, code.delivery), site, rules.read)
+    check_own_settings(rules.read)
+    if not any(files_below(folder)):
+        raise DataFileInvalid(f"{folder} has no files: expected those that the task's trainer reads")
+    return None
+
+
 def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple[SiteColumns | None, list[str]]:
     """Return what the site would say about its columns now, or None, and notes about what it would not say.
 
@@ -75,6 +128,8 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
     except DataFileInvalid as error:
         if spec is None:
             raise
+        if spec.reads_own_data:
+            return None, ["No statistics can leave: they are only about tables, and these files cannot be read as such"]
         has_tables = folder_of(folder, rules.read, "site").format(described_task(spec)) == "csv"
         return None, [f"No statistics can leave: {as_placed(str(error), {folder: rules})}"] * has_tables
     notes = [
@@ -120,6 +175,11 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
 def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Iterator[str]:
     if spec is not None and spec.trainer is not None and spec.trainer.code not in rules.trainers:
         yield f"All work will be refused until trainers has {spec.trainer.code}, the hash of the task's code {spec.trainer.file}"
+    try:
+        if spec is not None:
+            check_own_order(rules, spec)
+    except WorkRefused as refusal:
+        yield f"All work will be refused: {refusal}"
     yield from peer_warnings(policy, rules)
     if rules.mask_keeper is None and not policy.peers and rules.min_sites > 1:
         yield "Without mask_keeper the operator can read this site's update, whatever min_sites says"

@@ -20,7 +20,7 @@ class CheckedTask(Document):
     task: str
     program: str | None = Field(default=None, description="The hash of the program that the data were read for.")
     data: str
-    examples: int | None = Field(description="Number of training examples; null if the task has no program yet.")
+    examples: int | None = Field(description="Number of training examples; null if they were not read.")
     test_examples: int | None
     people: int | None = optional("With `person_column`: the people whose examples are for training.")
     test_people: int | None = optional()

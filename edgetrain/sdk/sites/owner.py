@@ -1,6 +1,6 @@
 """`edgetrain.new_site`, `open_site` and `Site`: a data owner's side of a federation."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Literal
@@ -41,20 +41,27 @@ class Site:
         self._home = self._find_home()
         self._shown = ShownPrograms(self._beside, self.policy)
 
-    def check(self) -> SiteCheckDocument:
+    def check(self, *, code: str | Path | Sequence[str | Path] = ()) -> SiteCheckDocument:
         """Read the data as the site would, and return what would leave. Nothing is sent. Data in S3 are copied to this machine meanwhile.
 
         If the site is deployed with this policy, its own role reads them, too.
 
+        Args:
+            code: Your copy of a trainer that has its own `read`, or several. It is run here, if the policy allows its hash.
+
         Raises:
+            SiteInvalid: `code` is not a task's trainer, or is not allowed.
             DataFileInvalid: The data cannot be read, have a key that `data_key` lacks, do not fit a task, or are too few for the policy.
         """
-        from edgetrain.sdk.sites.checking import check_task
+        from edgetrain.sdk.sites.checking import allowed_code, check_task
 
         (programs, specs), invitation = self._programs(), self._invitation()
+        files = [from_home(file) for file in ([code] if isinstance(code, str | Path) else code)]
+        codes = allowed_code(self.policy, specs, files)
         with self._home.data() as open_data:
             checked = tuple(
-                check_task(self.policy, task, specs.get(task), open_data, invitation) for task in self.policy.tasks
+                check_task(self.policy, task, specs.get(task), open_data, invitation, codes.get(task))
+                for task in self.policy.tasks
             )
         if isinstance(self._home, InAccount) and self._home.policy_in_force == self.policy.sha256:
             self._home.try_reading(self._note)

@@ -14,6 +14,7 @@ from edgetrain.datasets.tabular.source import TableSource
 from edgetrain.datasets.train_test_split import contents_of
 from edgetrain.owner.data import as_setting, folder_of
 from edgetrain.owner.drawing import least_batch
+from edgetrain.runtime.own_data import OwnData
 from edgetrain.site import identifiers
 from edgetrain.tables.cells import distinct, text_of
 from edgetrain.tables.labels import USUAL
@@ -34,7 +35,8 @@ def notes_on_people(
         DataFileInvalid: the tables cannot be read.
     """
     read, epsilon = rules.read, policy.max_example_epsilon
-    found = None if read.person_column is not None else _likely_ids(folder, rules, spec)
+    is_own = spec is not None and spec.reads_own_data
+    found = None if read.person_column is not None or is_own else _likely_ids(folder, rules, spec)
     if found is not None:
         yield (
             f"The column {found[0]} looks like a person's id, and one id has {found[1]:,} rows. If it is, write "
@@ -42,7 +44,9 @@ def notes_on_people(
         )
     if epsilon is not None and read.person_column is None:
         yield _for_rows(epsilon, policy.delta, 2 if found is None else found[1])
-    if read.test_by == "position" or (read.test_last and (epsilon or read.person_column)):
+    if is_own:
+        yield from _about_own_items(examples, epsilon)
+    elif read.test_by == "position" or (read.test_last and (epsilon or read.person_column)):
         setting = "test_last = true" if read.test_last else 'test_by = "position"'
         both = ", and a person may be in both sets" if read.person_column else ""
         lack = ". The budget does not cover how one row moves others" if epsilon else ""
@@ -63,6 +67,13 @@ def _for_rows(epsilon: float, delta: float, rows: int) -> str:
         f"max_example_epsilon covers one example. For a person with k examples it is k times as large: with {rows:,} it is "
         f"{rows * epsilon:g}, {rest}. In tables, person_column makes it cover the person"
     )
+
+
+def _about_own_items(examples: ClientExamples | None, epsilon: float | None) -> Iterator[str]:
+    yield "The rules count the items that the trainer's read returns, not people"
+    if examples is not None and isinstance(examples.x, OwnData) and examples.x.numbers is not None:
+        lack = ". The budget does not cover how one item moves others" if epsilon else ""
+        yield f"Items are held out by their number, so a new one in the middle moves others between training and test set{lack}"
 
 
 def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:

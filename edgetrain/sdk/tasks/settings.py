@@ -39,7 +39,7 @@ def settings_of(task: Task) -> tuple[TaskSetting, ...]:
 
 def _shown(value: Any) -> str:
     if isinstance(value, tuple):
-        return ", ".join(map(_shown, value))
+        return ", ".join(map(_shown, value)) or "none"
     if hasattr(value, "model_dump_json"):
         return str(value.model_dump_json(exclude_none=True))
     return "none" if value is None else ("yes" if value else "no") if isinstance(value, bool) else str(value)

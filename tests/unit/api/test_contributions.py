@@ -392,6 +392,7 @@ MASKS = Masks(keeper="A" * 87 + "=", nonce="ab" * 16, fewest=2, weighting="examp
     ("terms", "feature"),
     [
         ({"update_format": "int8"}, "int8"),
+        ({"program_features": ("trainer_2",)}, "trainer_2"),
         ({"settings": ClientSettings(optimizer="adam", shared_moments=True)}, "shared_moments"),
         ({"settings": ClientSettings(mirror=True)}, "mirror"),
         ({"settings": ClientSettings(views=True)}, "views"),
