@@ -308,7 +308,7 @@ class TaskSpec(Contract):
     model: str
     program_batch: int = Field(ge=1)
     x: TensorSpec = Field(default=NO_INPUT, exclude_if=lambda tensor: tensor == NO_INPUT)
-    y: tuple[TensorSpec, ...] = Field(default=(), exclude_if=lambda tensors: not tensors)
+    y: tuple[TensorSpec, ...] = ()
     weights: tuple[TensorSpec, ...]
     labels: tuple[str, ...] = ()
     loss: LossName
@@ -339,7 +339,8 @@ class TaskSpec(Contract):
 
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
-        if (self.x == NO_INPUT, not self.y) != (self.reads_own_data,) * 2:
+        has_both, has_neither = self.x != NO_INPUT and "y" in self.model_fields_set, self.x == NO_INPUT and not self.y
+        if not (has_neither if self.reads_own_data else has_both):
             raise ValueError("expected x and y, unless a trainer reads its own data: then neither")
         return self
 
@@ -349,6 +350,8 @@ class TaskSpec(Contract):
         written: dict[str, Any] = write(self)
         if self.kind == "classification" or self.loss == "centres":
             written.pop("kind", None)
+        if self.reads_own_data:
+            written.pop("y", None)
         return written
 
     @property
