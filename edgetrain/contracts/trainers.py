@@ -84,7 +84,7 @@ def without_central(task: str) -> str:
 def without_arrays(task: str, what: str) -> str:
     """Return the sentence for a request, `what`, that needs examples in arrays."""
     return (
-        f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate`, "
+        f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate --data`, "
         "`edgetrain device train` or a site's policy (docs/trainer_data.md)"
     )
 

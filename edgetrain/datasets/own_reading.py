@@ -17,7 +17,13 @@ FOR_METRICS: Final = "give read the parameter `split`, or the folder only the su
 
 
 def read_own(
-    program: SelfTrainingProgram, folder: Path, reader: Reader, hold_out: HoldOut, *, has_share: bool = False
+    program: SelfTrainingProgram,
+    folder: Path,
+    reader: Reader,
+    hold_out: HoldOut,
+    *,
+    has_share: bool = False,
+    may_be_empty: bool = False,
 ) -> ClientExamples:
     """Return a client's examples as `OwnData`, with empty labels. This runs the trainer's code, and touches none of the items.
 
@@ -25,7 +31,8 @@ def read_own(
     items by their numbers, if the object is indexed by number. `has_share` says that a user has chosen its share or its way.
 
     Raises:
-        DataFileInvalid: `read` fails, or returns no examples. The message may quote the files, so it is only for the owner.
+        DataFileInvalid: `read` fails, or returns no examples unless it `may_be_empty`. The message may quote the files, so it is only for
+            the owner.
         UsageError: `hold_out` was chosen, and cannot be applied.
     """
     if not folder.is_dir():
@@ -35,18 +42,18 @@ def read_own(
         raise own_test_set()
     place = folder if places is None else places[0]
     training, *tests = program.read({"train": place} | ({} if places is None else {"test": places[1]}), reader)
-    if not len(training):
+    if not len(training) and not may_be_empty:
         raise DataFileInvalid(f"the trainer's read returns no examples for {place}: expected at least one to train on")
     kind = training.kind
     if training.is_loader:
         notes.append(f"read returns a {kind}, so its batches count as examples: return its dataset to count those")
     test = tests[0] if tests else OwnData(training.reading, 0)
     examples = ClientExamples(training, {}, test, {}, tuple(notes))
-    if places is not None:
+    if places is not None or not len(training) or not hold_out.share:
         return examples
     if not training.is_divisible:
         why = f"read returns a {kind}, which is not indexed by number"
-        if has_share and hold_out.share:
+        if has_share:
             raise UsageError(f"{option('test_share')} cannot be used, because {why}: leave it out, and {FOR_METRICS}")
         return replace(examples, notes=(*notes, f"Nothing is measured, because {why}: {FOR_METRICS}"))
     held = hold_out.among(reader.name, len(training), contents_of(training))

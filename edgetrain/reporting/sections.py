@@ -73,13 +73,14 @@ def _learned(facts: RunFacts) -> str:
     if last.has_reported_metrics:
         return f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, as they have reported it."
     examples = "" if facts.is_private else f"{numbers.counted(facts.data.test_examples, 'example')} in "
-    return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}the test set."
+    return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}{_test_data(facts)}."
 
 
 def _test_data(facts: RunFacts) -> str:
     """Name the examples on which the run's models were measured."""
     if not any(round_.has_reported_metrics for round_ in facts.rounds):
-        return "the test set"
+        is_divided = facts.spec.reads_own_data and not facts.data.test.size
+        return "the clients' own test sets" if is_divided else "the test set"
     noise = ", with noise" if any(round_.metrics_deviation is not None for round_ in facts.rounds) else ""
     return f"the {'sites' if facts.record.input.sites else 'devices'}' own test sets{noise}"
 

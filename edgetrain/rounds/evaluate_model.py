@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import numpy as np
@@ -22,12 +23,12 @@ from edgetrain.contracts import (
 )
 from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.thresholds import Thresholds
-from edgetrain.errors import ModelDiverged, ObjectNotFound
+from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.bounds import kept_by_clients
 from edgetrain.federated.privacy.noisy_means import noisy_means
-from edgetrain.federated.privacy.origins import measured_clients
+from edgetrain.federated.privacy.origins import has_public_test, measured_clients
 from edgetrain.federated.strategies.client_sides import client_side_of
 from edgetrain.rounds.budget import cost_of_round
 from edgetrain.rounds.position import position
@@ -37,7 +38,9 @@ from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.runtime.metrics.evaluation import evaluate, personal_spread_of, spread_of, thresholds_for
+from edgetrain.runtime.metrics.tallies import Tally, metrics_of, tally_of
 from edgetrain.runtime.norm_statistics import with_statistics_of
+from edgetrain.runtime.own_data import Inputs, OwnData, as_array
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.stores.base import ObjectStore, read_record, read_verified, write_record
 from edgetrain.stores.client_states import ClientStates
@@ -46,7 +49,9 @@ from edgetrain.stores.strategy_code import read_client_code
 
 Model = dict[str, npt.NDArray[np.float32]]
 #: `x`, and the arrays of `y` by name.
-Examples = tuple[npt.NDArray[Any], dict[str, npt.NDArray[Any]]]
+Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
+#: Calls `tally_of_client` for a model and these test sets, in other processes.
+Measure = Callable[[RunRecord, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
 #: Takes the place of the round's number in the draw of the sample. Cohorts use rounds from 1 on, so this draw is independent.
 SAMPLE_ROUND = 0
 
@@ -58,10 +63,11 @@ def evaluate_model(
     request: RoundRequest,
     *,
     clock: Clock = time.time,
+    measure: Measure | None = None,
 ) -> RunPosition:
     """Write the round's metrics, once. The reply has the next round, and whether a new execution runs it.
 
-    A client's data are read in the client's own session.
+    A client's data are read in the client's own session. A simulation may give `measure`, for clients that read their own data.
 
     Raises:
         ModelDiverged: a metric is NaN or infinite.
@@ -72,7 +78,7 @@ def evaluate_model(
     try:
         read_record(stores.runs, key, EvaluatedRound)
     except ObjectNotFound:
-        evaluated = _evaluate(stores, sessions, programs, run, request.round, clock)
+        evaluated = _evaluate(stores, sessions, programs, run, request.round, clock, measure)
         write_record(stores.runs, key, evaluated)
         stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
     row = stores.state_table.change_run(
@@ -95,7 +101,13 @@ def _finish(stores: RoundStores, sessions: ClientSessions, programs: Programs, r
 
 
 def _evaluate(
-    stores: RoundStores, sessions: ClientSessions, programs: Programs, run: RunRecord, number: int, clock: Clock
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: Programs,
+    run: RunRecord,
+    number: int,
+    clock: Clock,
+    measure: Measure | None,
 ) -> EvaluatedRound:
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
@@ -110,6 +122,13 @@ def _evaluate(
         metrics = {}
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
         metrics = _with_noise(sessions, program, run, index, model, closed.privacy.model if closed.privacy else None)
+    elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
+        tests = index.client_tests
+        own = (
+            tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, closed.next, one)
+            for one in tests
+        )
+        metrics = metrics_of(program.spec, np.sum([*(measure(run, closed.next, tests) if measure else own)], axis=0))
     else:
         examples = _decoded(program, read_test_set(stores, index.test))
         statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))
@@ -134,6 +153,22 @@ def _evaluate(
         doubt_score=doubt_score,
         is_reported=run.is_reported,
     )
+
+
+def tally_of_client(
+    stores: RoundStores, programs: Programs, run: RunRecord, model: ModelPointer, test: ClientData
+) -> Tally:
+    """Return a global model's tally on a client's test set.
+
+    Raises:
+        TaskInvalid, ModelDiverged: see `tally_of`. The message names the client.
+    """
+    program = programs.get(stores, run.task, run.program_id)
+    examples = _examples(stores.data, program, test.key, test.sha256)
+    try:
+        return tally_of(program, without_auxiliary(programs.model(stores, model)), *examples)
+    except (TaskInvalid, ModelDiverged) as error:
+        raise type(error)(f"on the test set of client {test.client}: {error}") from error
 
 
 def _with_noise(
@@ -216,7 +251,7 @@ def _thresholds(
     if isinstance(program, SelfTrainingProgram) or index.validation is None or run.input.privacy is not None:
         return None
     x, y = _examples(data, program, index.validation.key, index.validation.sha256)
-    return thresholds_for(program.spec, program.infer(model, x), y[program.spec.y[0].name])
+    return thresholds_for(program.spec, program.infer(model, as_array(x)), y[program.spec.y[0].name])
 
 
 def _examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
@@ -225,6 +260,8 @@ def _examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Exa
 
 
 def _decoded(program: Program, body: bytes) -> Examples:
+    if program.spec.reads_own_data:
+        return OwnData.decoded(body), {}
     tensors = weights.views(body)
     return tensors["x"], {spec.name: tensors[spec.name] for spec in program.spec.y}
 
@@ -233,7 +270,7 @@ def _adapted(run: RunRecord, program: Program, model: Model, examples: Examples)
     """Return the model with statistics that are computed from these examples, if clients keep theirs and the model has none."""
     if run.input.norm_statistics != "local" or isinstance(program, SelfTrainingProgram):
         return model
-    return with_statistics_of(program, model, *examples)
+    return with_statistics_of(program, model, as_array(examples[0]), examples[1])
 
 
 def _keep_statistics(

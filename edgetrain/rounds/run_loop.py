@@ -23,7 +23,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.rounds.aggregate_tile import aggregate_tile
 from edgetrain.rounds.close_round import close_round
-from edgetrain.rounds.evaluate_model import evaluate_model
+from edgetrain.rounds.evaluate_model import Measure, evaluate_model
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.reserve_privacy import reserve_privacy
 from edgetrain.rounds.seal_round import seal_round
@@ -45,6 +45,7 @@ def execute_run(
     run_input: Mapping[str, Any],
     train: Train,
     on_round: Callable[[EvaluatedRound], None],
+    measure: Measure | None = None,
 ) -> PublishedModel:
     """Execute a run with this input. `on_round` is called with each round after its model was evaluated."""
     position = start_run(
@@ -55,13 +56,18 @@ def execute_run(
         this = RoundRequest(run_id=run_id, round=number)
         if position.is_private:
             reserve_privacy(stores, this)
-        position = execute_round(stores, sessions, programs, this, train)
+        position = execute_round(stores, sessions, programs, this, train, measure)
         on_round(read_record(stores.runs, keys.evaluated_round(run_id, number), EvaluatedRound))
     return publish_model(stores, PublishModelRequest(run_id=run_id))
 
 
 def execute_round(
-    stores: RoundStores, sessions: ClientSessions, programs: Programs, this: RoundRequest, train: Train
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: Programs,
+    this: RoundRequest,
+    train: Train,
+    measure: Measure | None = None,
 ) -> RunPosition:
     """Select clients, train them, combine their updates into the next model, and measure it."""
     cohort = select_clients(stores, this)
@@ -69,4 +75,4 @@ def execute_round(
     for tile in seal_round(stores, SealRoundRequest(run_id=this.run_id, round=this.round)).tiles:
         aggregate_tile(stores, AggregateTileRequest(run_id=this.run_id, round=this.round, tile=tile))
     close_round(stores, this)
-    return evaluate_model(stores, sessions, programs, this)
+    return evaluate_model(stores, sessions, programs, this, measure=measure)

@@ -26,6 +26,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTakenOver
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
+from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.protocol.features import program_features
 from edgetrain.rounds.budget import can_afford_round
 from edgetrain.rounds.deleted_inputs import check_not_deleted
@@ -107,7 +108,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         body = read_verified(stores.models, weights.key, weights.sha256)
         initial_sha256 = hashlib.sha256(_with_auxiliary(body, spec.exchanged(client))).hexdigest()
     may_ask = run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
-    is_pooled = stores.is_simulated and not spec.reads_own_data  # the examples of all clients are one test set
+    is_pooled = stores.is_simulated and (not spec.reads_own_data or has_public_test(index))  # there is one test set
     return RunRecord(
         run_id=run_id,
         task=run_input.task,

@@ -39,6 +39,7 @@ from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_program
+from edgetrain.runtime.own_data import Inputs, OwnData
 from edgetrain.runtime.programs import Load, Program, load_built
 from edgetrain.runtime.updates import Tensors, TrainedUpdate, make_update
 from edgetrain.stores.base import StoredObject, read_record, read_verified
@@ -235,11 +236,14 @@ def _store(stores: RoundStores, cohort: Cohort, member: ClientData, update: Body
 
 def _read_examples(
     stores: RoundStores, program: Program, member: ClientData
-) -> tuple[npt.NDArray[np.float32], dict[str, npt.NDArray[np.generic]]]:
+) -> tuple[Inputs, dict[str, npt.NDArray[np.generic]]]:
     try:
-        tensors = weights.views(read_verified(stores.data, member.key, member.sha256))
+        body = read_verified(stores.data, member.key, member.sha256)
     except ObjectNotFound as error:
         raise DataInvalid(f"{member.key} is in the data index but not in the bucket") from error
+    if program.spec.reads_own_data:
+        return OwnData.decoded(body), {}
+    tensors = weights.views(body)
     x, *rest = (tensors.get(name) for name in ("x", *(spec.name for spec in program.spec.y)))
     names = [spec.name for spec in program.spec.y]
     if x is None or any(part is None or len(part) != member.num_examples for part in (x, *rest)):

@@ -1,5 +1,6 @@
 """The object that a trainer's `read` has returned, in the place of a client's inputs (docs/trainer_data.md). We never look into it."""
 
+import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from numbers import Integral
@@ -52,6 +53,19 @@ class OwnData:
         is_stream = any(base.__name__ == "IterableDataset" for base in kind.__mro__)
         is_divisible = hasattr(kind, "__getitem__") and not is_stream and not issubclass(kind, Mapping | str | bytes)
         return cls(reading, len(whole), kind.__name__, is_divisible, hasattr(kind, "multiprocessing_context"))
+
+    def encoded(self) -> bytes:
+        """Return JSON, which a simulation stores in place of a client's examples. It has nothing of the files' content."""
+        (folder, split, reader), numbers = self.reading, None if self.numbers is None else self.numbers.tolist()
+        return json.dumps(vars(self) | {"reading": (str(folder), split, reader), "numbers": numbers}).encode()
+
+    @classmethod
+    def decoded(cls, body: bytes) -> Self:
+        """Read what `encoded` has returned."""
+        fields = json.loads(body)
+        (folder, split, reader), numbers = fields.pop("reading"), fields.pop("numbers")
+        reading = Reading(Path(folder), split, Reader(*reader))
+        return cls(reading, numbers=None if numbers is None else np.array(numbers, np.int64), **fields)
 
     def __len__(self) -> int:
         return self.count if self.numbers is None else len(self.numbers)

@@ -27,6 +27,13 @@ class Frame(Protocol):
 TaskLike: TypeAlias = str | PathLike[str] | Task | Callable[..., Any]
 TestLike: TypeAlias = tuple[Any, Any] | tuple[Any, Any, Any] | Frame
 DataLike: TypeAlias = (
-    Mapping[Any, TestLike] | Sequence[TestLike] | TestLike | str | PathLike[str] | DataOptions | ClientSource | Split
+    Mapping[Any, TestLike | str | PathLike[str]]
+    | Sequence[TestLike]
+    | TestLike
+    | str
+    | PathLike[str]
+    | DataOptions
+    | ClientSource
+    | Split
 )
 RowsLike: TypeAlias = str | Path | Frame | Mapping[str, Any] | DataOptions | npt.NDArray[Any] | bytes | Sequence[Any]

@@ -21,6 +21,7 @@ from edgetrain.datasets.tabular.frames import array_of, is_frame, labels_of, spl
 from edgetrain.datasets.tabular.source import TableSource
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import TaskNotFound, UsageError
+from edgetrain.sdk.data.client_folders import ClientFolders, client_folders
 from edgetrain.sdk.data.options import BELONGING, DataOptions, options_for_path
 from edgetrain.sdk.data.partitions import partition
 from edgetrain.sdk.data.sources import TEST_SHARE, TESTED, hold_out_of, tables_of
@@ -51,6 +52,7 @@ class Given:
     name: str | None = None
     data: Any = None
     test: Any = None
+    test_share: float | None = None
     clients: int | None = None
     alpha: float | None = None
     labels: Sequence[str] | None = None
@@ -64,6 +66,24 @@ class Given:
 
 
 @contextmanager
+def simulated_task_and_data(
+    given: Given, reporter: Reporter
+) -> Iterator[tuple[Task, Split | ClientSource | ClientFolders]]:
+    """Do what `task_and_data` does, or yield the clients' folders for a trainer with its own `read`. It raises the same errors."""
+    parts = list(given.data.values()) if isinstance(given.data, Mapping) else [given.data]
+    has_paths = any(isinstance(part, str | os.PathLike) for part in parts)
+    if has_paths and not is_model(given.task) and not _is_new(given.task):
+        given = replace(given, task=(task := _task(given, None)))
+        if task.reads_own_data:
+            others = ("clients", "alpha", "label_column", "client_column", "labels", "kind", "class_weight")
+            _refuse(given, others, f"task {task.name}, whose own `read` gets the folder of each client")
+            yield task, client_folders(given.data, given.test, given.test_share)
+            return
+    with task_and_data(given, reporter) as found:
+        yield found
+
+
+@contextmanager
 def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Split | ClientSource]]:
     """Yield the task and its data. The file of a task that was generated from the data is removed if the block raises.
 
@@ -73,6 +93,8 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
     """
     if isinstance(given.task, str | os.PathLike) or _is_task(given.task):
         _refuse(given, ("name", "labels", "kind", "class_weight"), "a task, which defines it: it is for a Keras model")
+    if not isinstance(given.data, str | os.PathLike | DataOptions | None):
+        _refuse(given, ("test_share",), "these data: it is for data in files. Give test=(x, y)")
     if isinstance(given.data, Split | ClientSource):
         _refuse(given, ("label_column", "client_column"), "this source of data")
         task = _task(given, None)
@@ -213,6 +235,7 @@ def _options(given: Given) -> DataOptions:
     more: dict[str, Any] = {
         "clients": given.clients,
         "alpha": given.alpha,
+        "test_share": given.test_share,
         "label_column": given.label_column,
         "client_column": given.client_column,
     }

@@ -1,7 +1,7 @@
 """`edgetrain simulate`: run a federation on this machine, without a cloud."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
@@ -9,10 +9,14 @@ from edgetrain.cli import console
 from edgetrain.cli.display.following import closing_words, line_of, note_privacy
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data.options import DataOptions
+from edgetrain.sdk.data.options import FOLDERS, DataOptions
+from edgetrain.support.options import flag
 
 if TYPE_CHECKING:
     from edgetrain.sdk.runs.documents import RoundDocument
+
+#: The data options that `edgetrain.simulate` also takes next to a folder.
+WITH_DATA: Final = ("test_share", "clients", "alpha", "label_column", "client_column")
 
 
 @with_data_options
@@ -29,6 +33,22 @@ def simulate(
     ] = None,
     run_options: dict[str, Any],
     input_file: InputFile = None,
+    data: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="For a trainer with `read`: a folder with one subfolder per client, each of which holds out 0.2 by default.",
+            rich_help_panel=FOLDERS,
+        ),
+    ] = None,
+    test: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="DIR",
+            help="For a trainer with `read`: the folder of a common test set, in place of the clients' own.",
+            rich_help_panel=FOLDERS,
+        ),
+    ] = None,
     options: DataOptions,
     out: Annotated[
         Path | None,
@@ -54,7 +74,15 @@ def simulate(
         if not as_json:
             console.result(line_of(round_, keywords.get("rounds")))
 
-    result = run(task or named, model=model, data=options, folder=out, say=console.note, on_round=show, **keywords)
+    result = run(
+        task or named,
+        model=model,
+        **_data_keywords(data, test, options),
+        folder=out,
+        say=console.note,
+        on_round=show,
+        **keywords,
+    )
     if out is not None:
         console.note(f"Report: {out / 'report.html'}")
     if as_json:
@@ -62,3 +90,14 @@ def simulate(
     else:
         console.result(closing_words(result.run))
         note_privacy(result.run)
+
+
+def _data_keywords(data: Path | None, test: Path | None, options: DataOptions) -> dict[str, Any]:
+    """Return the keywords of `edgetrain.simulate` that name the data."""
+    if data is None:
+        if test is not None:
+            raise UsageError("--test is for a trainer with `read`: expected --data, too; or --public-test for a file")
+        return {"data": options}
+    if others := [name for name in options.given() if name not in WITH_DATA]:
+        raise UsageError(f"{flag(others[0])} cannot be combined with --data: expected only one of them")
+    return {"data": data, "test": test, **{name: getattr(options, name) for name in WITH_DATA}}

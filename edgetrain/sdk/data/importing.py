@@ -10,6 +10,7 @@ from edgetrain.detection.model_choice import LARGE, MODEL_REASON, PRETRAINED
 from edgetrain.errors import DataNotFound, TaskChanged, TaskNotBuilt
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.client_data import store_clients
+from edgetrain.sdk.data.client_folders import ClientFolders, store_folders
 from edgetrain.sdk.data.task_data import Split, make_current, store_split
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
@@ -26,7 +27,7 @@ Progress = Callable[[str], None]
 def import_task(
     federation: Federation,
     task: Task,
-    split: Split | ClientSource,
+    split: Split | ClientSource | ClientFolders,
     *,
     seed: int = 0,
     model: str | None = None,
@@ -37,7 +38,8 @@ def import_task(
 ) -> ImportDocument:
     """Build the program, store the data, and make both current when everything is stored.
 
-    `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`. `model` defaults to the
+    `split` is a split of the task's own data, or a source of client data, whose test sample is drawn with `seed`, or the folders of a
+    simulation's clients. `model` defaults to the
     current one, or to the task's first; for `detection`, to the one that was chosen by name, or else to that of its versions with
     such classes, or else to the one that suits the data.
     `stored` receives the number of stored objects and the total. `built` is the result of `build_for`, if the caller has it. An interrupted
@@ -64,6 +66,8 @@ def import_task(
     built = built or load_or_build(task, model, progress=progress)
     if isinstance(split, Split):
         index = store_split(federation, task, split, stored, built.check_ids)
+    elif isinstance(split, ClientFolders):
+        index = store_folders(federation.data, built, split, stored)
     else:
         index = store_clients(federation, task, split, seed=seed, progress=stored, check=built.check_ids)
     built = with_names(federation.models, task, built, index)
@@ -80,7 +84,7 @@ def import_task(
         dataset_id=index.dataset_id,
         data_bucket=federation.outputs.data_bucket,
         index_key=keys.dataset_index(task.name, index.dataset_id),
-        source=split.kind if isinstance(split, ClientSource) else "split",
+        source="split" if isinstance(split, Split) else split.kind,
         clients=len(index.clients),
         examples=sum(sizes.values()),
         test_examples=index.test_examples,
@@ -96,14 +100,18 @@ def import_task(
     )
 
 
-def build_for(task: Task, data: Split | ClientSource, model: str | None, progress: Progress) -> BuiltProgram:
+def build_for(
+    task: Task, data: Split | ClientSource | ClientFolders, model: str | None, progress: Progress
+) -> BuiltProgram:
     """Return the program of a task for these data, for the first import into a federation."""
     from edgetrain.tasks.compiler.building import load_or_build
 
     return load_or_build(fitted_task(task, data, model, progress), model, progress=progress)
 
 
-def fitted_task(task: Task, data: Split | ClientSource | None, model: str | None, progress: Progress) -> Task:
+def fitted_task(
+    task: Task, data: Split | ClientSource | ClientFolders | None, model: str | None, progress: Progress
+) -> Task:
     """Return the task as the data and the chosen model define it. If the data choose the model, `progress` gets the reason.
 
     Raises:

@@ -4,7 +4,7 @@ import logging
 import os
 import re
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager, nullcontext
 from functools import partial
@@ -12,11 +12,22 @@ from itertools import cycle
 from pathlib import Path
 from typing import Any, Final, cast
 
-from edgetrain.contracts import ClientBatch, Receipt, Refusal, SelectedCohort, TrainClientRequest
+from edgetrain.contracts import (
+    ClientBatch,
+    ClientData,
+    ModelPointer,
+    Receipt,
+    Refusal,
+    RunRecord,
+    SelectedCohort,
+    TrainClientRequest,
+)
 from edgetrain.errors import ProgramInvalid, TaskInvalid, WorkerKilled
+from edgetrain.rounds.evaluate_model import Measure, tally_of_client
 from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
+from edgetrain.runtime.metrics.tallies import Tally
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
@@ -80,10 +91,11 @@ def program_loaded(stores: RoundStores, task: Task, program_id: str) -> Iterator
 @contextmanager
 def training(
     folder: Path, stores: RoundStores, processes: int | None = None, trainer_notes: Callable[[str], None] | None = None
-) -> Iterator[Train]:
-    """Start the processes, yield the function that trains a cohort in them, and end them afterwards. `stores` are those below `folder`.
+) -> Iterator[tuple[Train, Measure]]:
+    """Start the processes, yield the functions that train a cohort and measure a model in them, and end them afterwards.
 
-    `trainer_notes` is given if the task has its own trainer. It receives the different reasons for which clients were refused.
+    `stores` are those below `folder`. `trainer_notes` is given if the task has its own trainer. It receives the different reasons
+    for which clients were refused.
     """
     state_table, runs = cast("MemoryStateTable", stores.state_table), cast("FolderStore", stores.runs)
     from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
@@ -108,7 +120,11 @@ def training(
                         trainer_notes(f"Client {refusal.client} is refused in round {cohort.round}: {refusal.message}")
             are_short = seconds < SHORT_SECONDS * len(batches)
 
-        yield train
+        def measure(run: RunRecord, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
+            each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, model)
+            return list(pool.map(each, tests))
+
+        yield train, measure
 
 
 def joined(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
@@ -130,6 +146,10 @@ def _naming_deaths() -> Iterator[None]:
             f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. The system does that when memory runs out: "
             "close other programs, or use a smaller model, or fewer processes (processes=1 in Python)"
         ) from error
+
+
+def _measure(folder: Path, is_private: bool, run: RunRecord, model: ModelPointer, test: ClientData) -> Tally:
+    return tally_of_client(folder_stores(folder, MemoryStateTable(), is_private=is_private), PROGRAMS, run, model, test)
 
 
 def _train(

@@ -3,8 +3,9 @@
 import secrets
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import replace
+from os import PathLike
 from pathlib import Path
 from typing import Any, Literal, Never, Unpack, cast
 
@@ -22,7 +23,7 @@ from edgetrain.reporting.picture_files import pictures_of
 from edgetrain.rounds.run_loop import execute_run
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.sdk.argument_types import DataLike, TaskLike, TestLike
-from edgetrain.sdk.arguments import Given, refuse_unnamed, task_and_data
+from edgetrain.sdk.arguments import Given, refuse_unnamed, simulated_task_and_data
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import Outputs
 from edgetrain.sdk.data.client_tests import hold_out_for_own_models
@@ -54,7 +55,8 @@ def simulate(
     task: TaskLike,
     *_unnamed: Never,
     data: DataLike | None = None,
-    test: TestLike | None = None,
+    test: TestLike | str | PathLike[str] | None = None,
+    test_share: float | None = None,
     clients: int | None = None,
     alpha: float | None = None,
     labels: Sequence[str] | None = None,
@@ -77,8 +79,10 @@ def simulate(
     Args:
         task: A Keras model or a function that builds one, a task's name or file (also with a trainer in any framework), or a `Task`.
         data: `{client: (x, y)}` or a list of such pairs; DataFrames in their place; one `(x, y)` or DataFrame, which is divided;
-            a table's file; a folder; or `DataOptions`. Default: the task's own data.
-        test: The test set, `(x, y)` or a DataFrame. Default: a tenth of each client's examples.
+            a table's file; a folder; or `DataOptions`. Default: the task's own data. For a trainer with `read`: a folder with one
+            subfolder for each client, or `{client: folder}`.
+        test: The test set, `(x, y)` or a DataFrame; for a trainer with `read`, a folder. Default: a share of each client's examples.
+        test_share: That share, for data in files. Default: 0.1; for a trainer with `read`, 0.2 as at sites.
         clients: The number of clients among which data without owners are divided. Default: 20.
         alpha: Dirichlet's alpha for that division. Default: 0.3.
         labels: The names of a Keras model's classes, in the order of its outputs. Default: the sorted names in the data, or numbers.
@@ -119,13 +123,15 @@ def simulate(
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
     tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
     tables |= {"kind": kind, "class_weight": class_weight}
-    given = Given(task=task, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
+    given = Given(
+        task=task, data=data, test=test, test_share=test_share, clients=clients, alpha=alpha, seed=seed, **tables
+    )
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())
-        chosen, source = stack.enter_context(task_and_data(given, reporter))
-        wanted = compose(chosen.name, run_options, metric=chosen.metrics[0])
+        chosen, source = stack.enter_context(simulated_task_and_data(given, reporter))
+        wanted = compose(chosen.name, run_options, metric=(*chosen.metrics, "loss")[0])
         run_id = wanted.input.get("run_id") or f"{chosen.name[:50]}-{secrets.token_hex(4)}"
         built = build_for(chosen, source, model, reporter.note)  # before anything is written
         place = kept or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="edgetrain-")))
@@ -135,15 +141,20 @@ def simulate(
         tidy = None if kept else TidyFolder(place / "runs")
         stores = stores if tidy is None else replace(stores, runs=tidy)
         federation = federation_of(stores)
-        imported = import_task(federation, chosen, source, seed=seed, model=model, progress=lambda _: None, built=built)
+        with reporter.counting("folders") if chosen.reads_own_data else nullcontext(None) as stored:
+            imported = import_task(
+                federation, chosen, source, seed=seed, model=model, progress=lambda _: None, stored=stored, built=built
+            )
         for note in imported.notes:
             reporter.note(shortened(note))
         run_input = complete_input(federation, wanted, lambda: chosen)
-        if (held_out := hold_out_for_own_models(federation, run_input)) is not None:
+        if not chosen.reads_own_data and (held_out := hold_out_for_own_models(federation, run_input)) is not None:
             reporter.note(held_out)
         building.close()
         stack.enter_context(program_loaded(stores, chosen, imported.program_id))
-        train = stack.enter_context(training(place, stores, processes, reporter.note if chosen.is_trainer else None))
+        train, measure = stack.enter_context(
+            training(place, stores, processes, reporter.note if chosen.is_trainer else None)
+        )
         count = stack.enter_context(reporter.counting("rounds"))
 
         def evaluated(round_: EvaluatedRound) -> None:
@@ -156,7 +167,7 @@ def simulate(
             if tidy is not None:
                 tidy.after_round(run_id, number)
 
-        published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, run_input, train, evaluated)
+        published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, run_input, train, evaluated, measure)
         weights = decode(stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE)))
         frozen, detector = (
             version_file(stores.models, chosen.name, published.version, name)

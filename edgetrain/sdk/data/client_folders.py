@@ -1,0 +1,208 @@
+"""The clients of a simulation whose trainer has its own `read`: one folder each (docs/trainer_data.md).
+
+The data stay where they are. In their place, the data set has the calls of `read` and the numbers of the items that are held out.
+"""
+
+import os
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, ClassVar, Final
+
+from edgetrain import __version__, keys
+from edgetrain.contracts import ClientData, DataIndex, SiteData
+from edgetrain.datasets.one_client import ClientExamples
+from edgetrain.datasets.own_reading import read_own
+from edgetrain.datasets.owners import client_ids
+from edgetrain.datasets.splits import SPLIT_NAMES, Split
+from edgetrain.datasets.train_test_split import StableHoldOut
+from edgetrain.errors import DataFileInvalid, ProgramInvalid, TaskInvalid, UsageError
+from edgetrain.runtime.own_data import OwnData, Reader
+from edgetrain.runtime.programs import SelfTrainingProgram
+from edgetrain.runtime.trainers.program import TrainerProgram
+from edgetrain.sdk.data.task_data import dataset_id_of, sha256_of, store_index, store_part, store_test
+from edgetrain.stores.base import ObjectStore
+from edgetrain.tasks.compiler.built_programs import BuiltProgram
+from edgetrain.text.folders import HIDDEN, METADATA
+from edgetrain.text.paths import from_home
+from edgetrain.text.remarks import Remarks
+
+RIGHT_FOLDERS: Final = 'a folder with one subfolder for each client (--data DIR), or data={"north": folder, ...}'
+#: The name with which `read` is called for a common test set.
+TESTER: Final = "test"
+
+
+@dataclass(frozen=True)
+class ClientFolders:
+    """Each client's folder by its id, and the folder of a common `test` set. `test_share` is None unless the user has chosen it."""
+
+    kind: ClassVar[str] = "the clients' own"
+
+    clients: Mapping[str, Path]
+    test: Path | None
+    test_share: float | None
+    notes: tuple[str, ...]
+
+    @property
+    def hold_out(self) -> StableHoldOut:
+        """Return the choice of test examples, which is that of a site or a device. With a common test set, there are none by default."""
+        usual = SiteData().test_share if self.test is None else 0
+        return StableHoldOut(usual if self.test_share is None else self.test_share)
+
+
+def client_folders(data: Any, test: Any, test_share: float | None) -> ClientFolders:
+    """Return the folders that the arguments of `simulate` name. Nothing in them is read.
+
+    Raises:
+        UsageError: one is not a folder, or there are no clients.
+        DataFileInvalid: a folder cannot be listed, or two names give the same id.
+    """
+    remarks, tested = Remarks(), None if test is None else _folder("test", test, "the folder of a common test set")
+    if isinstance(data, Mapping):
+        named = {str(name): _folder(f"client {name}", one, "the client's folder") for name, one in data.items()}
+        if not named or len(named) < len(data):
+            raise UsageError(f"data has {'a name twice' if named else 'no clients'}: expected {RIGHT_FOLDERS}")
+    else:
+        named = _subfolders(_folder("data", data, RIGHT_FOLDERS), tested, remarks)
+    ids = client_ids(named, remarks)
+    clients = dict(sorted((ids[name], folder) for name, folder in named.items()))
+    return ClientFolders(clients, tested, test_share, tuple(remarks.sentences()))
+
+
+def _folder(what: str, given: Any, expected: str) -> Path:
+    if not isinstance(given, str | os.PathLike):
+        shown = "missing" if given is None else f"a {type(given).__name__}"
+        raise UsageError(f"{what} is {shown}, but the trainer has its own `read`: expected {expected}")
+    folder = from_home(given)
+    if not os.fspath(given) or not folder.is_dir():
+        raise UsageError(f"{what} is {os.fspath(given)!r}, which is not a folder: expected {expected}")
+    return folder
+
+
+def _subfolders(root: Path, test: Path | None, remarks: Remarks) -> dict[str, Path]:
+    """Return the clients' folders by their names, and name all else in the remarks."""
+    found = {}
+    try:
+        for path in sorted(root.iterdir()):
+            if not path.is_dir() or path.name.startswith(HIDDEN) or path.name in METADATA:
+                remarks.name("Left out, because it is not a client's folder", path.name)
+            elif test is not None and path.samefile(test):
+                remarks.name("Not a client, because it is the test set", path.name)
+            else:
+                found[path.name] = path
+    except OSError as error:
+        raise DataFileInvalid(f"{error.filename or root} cannot be read: {error.strerror or error}") from error
+    if not found:
+        raise UsageError(f"{root} has no subfolders of clients: expected {RIGHT_FOLDERS}")
+    splits = {SPLIT_NAMES.get(name.lower()) for name in found}
+    if Split.TRAINING in splits and len(splits - {None}) > 1:
+        names = " and ".join(name for name in found if name.lower() in SPLIT_NAMES)
+        raise UsageError(
+            f"{root} has the subfolders {names}, which are splits and not clients: expected {RIGHT_FOLDERS}. Each client's folder "
+            "may have such splits"
+        )
+    return found
+
+
+def store_folders(
+    data: ObjectStore, built: BuiltProgram, folders: ClientFolders, progress: Callable[[int, int], None] | None
+) -> DataIndex:
+    """Call the trainer's `read` for each folder to count its examples, and store the index. `progress` gets the clients done and all.
+
+    Raises:
+        TaskInvalid: the trainer cannot be imported from what clients get.
+        DataFileInvalid: `read` fails, or no client has examples.
+        UsageError: the share of the test set is invalid, or cannot be applied.
+    """
+    task, program, remarks = built.spec.task, _program_of(built), Remarks()
+    examples = _read_clients(program, folders, remarks, progress)
+    common = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
+    parts = {
+        key_of: {client: part for client, one in examples.items() if isinstance(part := of(one), OwnData) and len(part)}
+        for key_of, of in ((keys.client_data, lambda one: one.x), (keys.client_test_data, lambda one: one.test_x))
+    }
+    source: dict[str, Any] = {"kind": folders.kind, "hold_out": {"share": folders.hold_out.share}}
+    source |= {} if common is None else {"test_sha256": sha256_of(common)}
+    digests = [sha256_of(part.encoded()) for split in parts.values() for part in split.values()]
+    dataset_id = dataset_id_of(task, source, digests)
+    clients, tests = (
+        tuple(
+            store_part(data, key_of(task, dataset_id, client), client, part.encoded(), len(part))
+            for client, part in split.items()
+        )
+        for key_of, split in parts.items()
+    )
+    if common is None:
+        _remark_on_tests(clients, tests, remarks)
+    index = DataIndex(
+        task=task,
+        dataset_id=dataset_id,
+        clients=clients,
+        client_tests=tests,
+        test=DataIndex.without_data(task).test if common is None else store_test(data, task, dataset_id, common),
+        test_examples=sum(one.num_examples for one in tests) if common is None else len(OwnData.decoded(common)),
+        source={**source, "imported_with": __version__},
+        notes=(*folders.notes, *remarks.sentences()),
+    )
+    return store_index(data, index)
+
+
+def _program_of(built: BuiltProgram) -> SelfTrainingProgram:
+    assert built.spec.trainer is not None  # noqa: S101
+    try:
+        return TrainerProgram(built.files[keys.TRAINER_FILE], built.spec, built.spec.trainer, built.delivery)
+    except ProgramInvalid as error:
+        raise TaskInvalid(str(error)) from error
+
+
+def _read_clients(
+    program: SelfTrainingProgram, folders: ClientFolders, remarks: Remarks, progress: Callable[[int, int], None] | None
+) -> dict[str, ClientExamples]:
+    """Return the examples of the clients that have any to train on."""
+    found, total, has_share = {}, len(folders.clients), folders.test_share is not None
+    for number, (client, folder) in enumerate(folders.clients.items()):
+        reader = Reader(client, number, total)
+        examples = read_own(program, folder, reader, folders.hold_out, has_share=has_share, may_be_empty=True)
+        for note in examples.notes:
+            remarks.add(note.replace(str(folder), "CLIENT").removesuffix(".") + ". Clients", client)
+        if len(examples.x):
+            found[client] = examples
+        else:
+            remarks.add("Clients for which read returns no examples to train on, left out", client)
+        if progress is not None:
+            progress(number + 1, total)
+    if not found:
+        first = next(iter(folders.clients.values()))
+        raise DataFileInvalid(
+            f"the trainer's read returns no examples for any client's folder, such as {first}: expected {RIGHT_FOLDERS}"
+        )
+    return found
+
+
+def _read_test(
+    program: SelfTrainingProgram, folder: Path, examples: Mapping[str, ClientExamples], remarks: Remarks
+) -> OwnData:
+    """Return the common test set, and name the clients that may train on it."""
+    (test,) = program.read({"test": folder}, Reader(TESTER))
+    if not len(test):
+        raise DataFileInvalid(
+            f"the trainer's read returns no examples for the test set {folder}: expected at least one"
+        )
+    tested = folder.resolve()
+    for client, one in examples.items():
+        if isinstance(one.x, OwnData) and not program.reads_splits:
+            trained = one.x.reading.folder.resolve()
+            if trained.is_relative_to(tested) or tested.is_relative_to(trained):
+                remarks.add("The metrics may be too good, because the test set overlaps the folders of clients", client)
+    return test
+
+
+def _remark_on_tests(clients: tuple[ClientData, ...], tests: tuple[ClientData, ...], remarks: Remarks) -> None:
+    if not tests:
+        remarks.state(
+            "There are no metrics, because no client holds out any examples: expected more of them, a larger --test-share, or a "
+            "common test set (--test DIR)"
+        )
+        return
+    for client in sorted({one.client for one in clients} - {one.client for one in tests}):
+        remarks.add("Clients without a test set, which have no part in the metrics", client)
