@@ -13,7 +13,7 @@ from edgetrain.contracts import (
     RunInput,
     TaskSpec,
 )
-from edgetrain.contracts.trainers import remark_on_statistics
+from edgetrain.contracts.trainers import DP_SGD, remark_on_statistics
 from edgetrain.errors import EdgetrainError, InvalidRunInput, UsageError
 from edgetrain.federated.privacy.example_settings import uncovered_task
 
@@ -284,12 +284,12 @@ CONFLICTS: Final = (
         ),
     ),
     Conflict(
-        TRAINER,
+        _of_task(
+            f"a trainer whose `train` lacks `{DP_SGD}`", lambda spec: spec.trainer and DP_SGD not in spec.trainer.takes
+        ),
         EXAMPLE_PRIVACY,
         "Edgetrain cannot clip a trainer's steps",
-        lambda run: (
-            f"example_privacy is set, but {_trainer(run)}, whose steps Edgetrain cannot clip: use privacy for whole clients (--epsilon)"
-        ),
+        _uncovered,
     ),
     Conflict(
         TRAINER,

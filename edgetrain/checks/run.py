@@ -149,7 +149,6 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     sites = _check_sites(context, wanted)
     program, spec = context.program(index)
     check_combinations(Draft(wanted, "simulation" if context.is_simulated else "deployment", spec))
-    check_trainer_settings(wanted, spec)
     if index.dataset_id == AT_SITES:
         _check_without_data(wanted)
     defaults = wanted.defaults_for(spec, index)
@@ -160,6 +159,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     if (needs := needs_of(wanted, spec, declared)) is not None:
         wanted = needs.filled_into(wanted)
         _check_target(wanted, index, needs)
+    check_trainer_settings(wanted, spec)
     if wanted.privacy is None:
         refuse_without_privacy(context.budget(wanted.task))
     _check_metrics(wanted, index, spec)

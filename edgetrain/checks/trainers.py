@@ -17,6 +17,8 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
         return
     for setting, value in run_input.client.model_dump(exclude_none=True).items():
         is_stated = spec.trainer.uses_sgd and (setting, value) == ("optimizer", "sgd")
+        # They determine the steps that `dp_sgd` has.
+        is_stated |= run_input.example_privacy is not None and setting in ("epochs", "steps")
         if not is_stated and (reason := unread(spec.trainer.takes, setting)) is not None:
             raise InvalidRunInput(f"client.{reason}")
 

@@ -16,6 +16,8 @@ PLAIN_SETTINGS: Final = (
     "clip_norm",
     "proximal_mu",
 )
+#: The parameter by which `train` announces that it can do DP-SGD itself, and the entry of its report that declares the steps.
+DP_SGD: Final = "dp_sgd"
 #: A parameter of `train` -> the client settings that reach the code through it.
 PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
     **{name: (name,) for name in PLAIN_SETTINGS},
@@ -24,6 +26,7 @@ PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
     "correct": ("proximal_mu",),
     "sample_weight": (),
     "seed": (),
+    DP_SGD: (),
     "round": (),
 }
 #: How many weights a sentence lists.

@@ -139,6 +139,7 @@ class Turns:
                 code=own.code,
                 clock=clock,
                 choices=choices,
+                note=note,
             )
         except (UpdateRefused, StrategyInvalid, WorkRefused) as error:
             if not hides_failures or isinstance(error, UpdateLate):

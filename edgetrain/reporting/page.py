@@ -5,6 +5,7 @@ from typing import Final
 
 from edgetrain import __version__
 from edgetrain.contracts.metrics import heading_of, noise_words
+from edgetrain.federated.privacy.conditions import AS_DECLARED
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.redaction import redact_run
@@ -164,7 +165,8 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     time = ("time", numbers.duration(facts.seconds), f"of {numbers.counted(len(facts.rounds), 'round')}")
     cost = ("cost", numbers.dollars(dollars), "on AWS, by list prices")
     if facts.rounds and (per_example := example_epsilon_after(facts.record, facts.rounds[-1].number)) is not None:
-        shown.append(("epsilon per example", f"{per_example:.3g}", "for each training example"))
+        note = "for each training example" if facts.record.trainer is None else AS_DECLARED
+        shown.append(("epsilon per example", f"{per_example:.3g}", note))
     if facts.is_private:
         loss = facts.rounds[-1].model_privacy.loss if facts.rounds and facts.rounds[-1].model_privacy else None
         epsilon = (

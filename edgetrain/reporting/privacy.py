@@ -58,7 +58,8 @@ def privacy(facts: RunFacts) -> Markup | None:
 def _of_examples(facts: RunFacts, delta: float) -> Markup:
     """Build the section of a run that protects single examples."""
     epsilons = [(one.number, example_epsilon_after(facts.record, one.number)) for one in facts.rounds]
-    text = f"After round {epsilons[-1][0]} the model has {example_words(epsilons[-1][1], delta)}."
+    words = example_words(epsilons[-1][1], delta, is_declared=facts.record.trainer is not None)
+    text = f"After round {epsilons[-1][0]} the model has {words}."
     points = [(number, epsilon) for number, epsilon in epsilons if epsilon is not None]
     description = f"Maximum privacy loss per example after each round. {text}"
     chart = Chart(title="Epsilon per example", description=description, lines=[Line("epsilon", points)], from_zero=True)

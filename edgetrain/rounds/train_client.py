@@ -6,7 +6,7 @@ client begins, so that only one is in memory.
 
 import logging
 import time
-from collections.abc import Generator, Iterable
+from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
@@ -83,18 +83,23 @@ class Programs:
 
 
 def train_client(
-    sessions: ClientSessions, programs: Programs, request: TrainClientRequest, *, clock: Clock = time.time
+    sessions: ClientSessions,
+    programs: Programs,
+    request: TrainClientRequest,
+    *,
+    clock: Clock = time.time,
+    note: Callable[[str], None] = lambda _: None,
 ) -> dict[str, int]:
     """Train every client of the batch that has no receipt yet, each in its own session.
 
-    Returns how many clients have a receipt now, and how many were finally refused.
+    Returns how many clients have a receipt now, and how many were finally refused. For `note` see `make_update`.
 
     Raises:
         TransientError: some clients failed in a way that a retry may fix. The others are done.
     """
     # All clients of a round may read what they share, so the first client's session reads it.
     shared = sessions.stores_of(request.run_id, request.batch.clients[0])
-    work = _read_work(shared, programs, request, clock)
+    work = _read_work(shared, programs, request, clock, note)
     outcomes: dict[str, bool] = {}
     failed: list[str] = []
 
@@ -143,9 +148,12 @@ class _Work:
     code: bytes
     deadline: float
     clock: Clock
+    note: Callable[[str], None]
 
 
-def _read_work(stores: RoundStores, programs: Programs, request: TrainClientRequest, clock: Clock) -> _Work:
+def _read_work(
+    stores: RoundStores, programs: Programs, request: TrainClientRequest, clock: Clock, note: Callable[[str], None]
+) -> _Work:
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     program = programs.get(stores, run.task, run.program_id)
@@ -157,6 +165,7 @@ def _read_work(stores: RoundStores, programs: Programs, request: TrainClientRequ
         read_client_code(stores.models, run),
         request.deadline,
         clock,
+        note,
     )
 
 
@@ -219,7 +228,16 @@ def _make_update(stores: RoundStores, work: _Work, member: ClientData) -> Traine
     assignment = Assignment(terms_of(work.run, work.cohort), member.client, work.cohort.base.sha256)
     state = ClientStates(stores.data, member.client, work.run.run_id).read(work.cohort.last_updates.get(member.client))
     return make_update(
-        work.program, work.base, x, y, assignment, deadline=work.deadline, state=state, code=work.code, clock=work.clock
+        work.program,
+        work.base,
+        x,
+        y,
+        assignment,
+        deadline=work.deadline,
+        state=state,
+        code=work.code,
+        clock=work.clock,
+        note=work.note,
     )
 
 

@@ -43,13 +43,14 @@ class Outcome:
     """The result of training.
 
     `loss` is the mean over all examples of all steps, each measured before its step, or None if there was no step or the settings have
-    `example_privacy`; `stopped` says that the deadline ended the training between two batches.
+    `example_privacy`; `stopped` says that the deadline ended the training between two batches. `notes` are for the owner of the examples.
     """
 
     weights: dict[str, Float32]
     loss: float | None
     steps: int
     stopped: bool
+    notes: tuple[str, ...] = ()
 
 
 class TrainingProgram:

@@ -1,5 +1,6 @@
 """Create a client's update for one round. The same examples give the same file in a function and on a device."""
 
+import glob
 import secrets
 import time
 from collections.abc import Callable, Mapping
@@ -69,10 +70,12 @@ def make_update(
     code: bytes = b"",
     clock: Callable[[], float] = time.time,
     choices: OwnChoices | None = None,
+    note: Callable[[str], None] = lambda _: None,
 ) -> TrainedUpdate:
     """Train from `base`, the round's global model, and return the update. `deadline` is in seconds of `clock`.
 
-    `state` is what the client has kept for the run's strategy, and `code` the source of a user's own.
+    `state` is what the client has kept for the run's strategy, and `code` the source of a user's own. `note` gets sentences that only the
+    owner of the examples may read.
 
     Raises:
         DataInvalid: the examples do not match the program.
@@ -104,6 +107,9 @@ def make_update(
             raise UpdateNotFinite(str(error), client=client) from error  # see `RunInput.quorum_of`
         if outcome.stopped or clock() > deadline:
             raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
+        is_noised = terms.privacy is not None and program.spec.trainer is not None
+        for sentence in (*outcome.notes, *(_unchanged(start, outcome.weights) if is_noised else ())):
+            note(sentence)
         return outcome
 
     _check_auxiliary(program.spec, terms, base)
@@ -116,6 +122,18 @@ def make_update(
     outcome = run(base, terms.settings, None, None)
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
     return _encoded(program.spec, assignment, delta, own.examples, outcome.loss)
+
+
+def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:
+    """Return a note about the weights that a trainer has left as they were, unless it has left all."""
+    names = [name for name, values in trained.items() if np.array_equal(values, start[name])]
+    if len(names) in (0, len(trained)):
+        return ()
+    shown = names[0] + (f" and {len(names) - 1:,} other weights" if names[1:] else "")
+    return (
+        f"train has not changed {shown}, but a private run adds noise to all weights that travel. If they are frozen, name them in "
+        f'the trainer\'s file: frozen = ["{glob.escape(names[0])}"{", ..." * bool(names[1:])}]',
+    )
 
 
 def sample_for(terms: RoundTerms, examples: int) -> Rows | None:

@@ -295,10 +295,11 @@ def few_devices(document: "RunDocument") -> str | None:
 
 def spent_privacy(document: "RunDocument") -> str | None:
     """Return the epsilon of a private run's last model. For other runs, return None."""
-    from edgetrain.federated.privacy.conditions import example_words, words_of
+    from edgetrain.federated.privacy.conditions import DECLARED, example_words, words_of
 
     if document.input.example_privacy is not None and document.rounds:
-        return example_words(document.rounds[-1].example_epsilon, document.input.example_privacy.delta)
+        epsilon, delta = document.rounds[-1].example_epsilon, document.input.example_privacy.delta
+        return example_words(epsilon, delta, is_declared=DECLARED in document.privacy)
     settings = document.input.privacy
     if settings is None or not document.rounds:
         return None

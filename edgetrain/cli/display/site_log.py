@@ -63,6 +63,7 @@ def show_log(document: "SiteLogDocument") -> None:
         console.result(
             f"Updates by DP-SGD have spent epsilon {document.example_epsilon:.3g} for each example, at delta {document.delta:g}."
             + " That includes metrics with noise." * document.has_noisy_metrics
+            + " For a task's own trainer, that trusts what its approved code declares." * document.has_trainers
         )
     if document.epsilon is not None:
         console.result(
@@ -80,7 +81,9 @@ def show_entry(entry: "LogEntry") -> None:
         if about is None
         else f" {about.run_id}" + (f", round {about.round}" if about.work == "train" else f", {about.work}")
     )
-    details = "; ".join(filter(None, [_sent(record), record.reason, CHARGED.get(record.charged or "")]))
+    details = "; ".join(
+        filter(None, [_sent(record), _declared(record), record.reason, CHARGED.get(record.charged or "")])
+    )
     console.result(f"{record.at[:19].replace('T', ' ')}  {record.event}{work}{': ' * bool(details)}{details}")
     for note in (*entry.notes, *([] if entry.comparison is None else [compared(entry.comparison)])):
         for line in note.splitlines():
@@ -105,6 +108,17 @@ def compared(comparison: "SiteComparison") -> str:
         else f" (alone, only {comparison.rounds_alone} of {comparison.rounds} rounds)"
     )
     return f"On this site's {comparison.examples:,} test examples: {'; '.join(pairs)}{short}."
+
+
+def _declared(record: "AuditRecord") -> str:
+    """Return what an update by a trainer's own DP-SGD is charged for."""
+    terms = None if record.about is None or record.output is None or not record.output.update else record.about.training
+    if terms is None or terms.trainer is None or (privacy := terms.settings.example_privacy) is None:
+        return ""
+    return (
+        f"the trainer's code declares at most {terms.settings.steps:,} steps of DP-SGD with noise {privacy.noise_multiplier:g} "
+        f"at sampling rate {privacy.sampling_rate:g}"
+    )
 
 
 def _sent(record: "AuditRecord") -> str:

@@ -144,6 +144,6 @@ class VersionPrivacy(Contract):
 class PrivacyCondition(Contract):
     """One of the things that an epsilon has to cover, and whether it does (docs/privacy.md)."""
 
-    name: Literal["task", "metrics", "base", "counts"]
+    name: Literal["task", "metrics", "base", "counts", "noise"]
     state: Literal["holds", "unknown", "broken"]
     why: str

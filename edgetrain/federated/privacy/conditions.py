@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
+from edgetrain import keys
 from edgetrain.contracts import (
     DataIndex,
     ExampleUses,
@@ -42,11 +43,20 @@ NOISY_METRICS: Final = (
     "protected."
 )
 EXAMPLE_COUNTS: Final = "Which clients take part, and how many examples each has, is not protected."
+#: Of a trainer that does its own DP-SGD.
+AS_DECLARED: Final = "as declared by the trainer's code"
+DECLARED: Final = PrivacyCondition(
+    name="noise",
+    state="unknown",
+    why="The trainer's own code clips and adds the noise. Edgetrain checks what it declares, but cannot see whether that is true.",
+)
 
 
-def example_words(epsilon: float | None, delta: float) -> str:
+def example_words(epsilon: float | None, delta: float, *, is_declared: bool = False) -> str:
     """Describe an epsilon per example."""
-    return "no epsilon per example" if epsilon is None else f"epsilon {epsilon:.3g} per example at delta {delta:g}"
+    if epsilon is None:
+        return "no epsilon per example"
+    return f"epsilon {epsilon:.3g} per example at delta {delta:g}" + f", {AS_DECLARED}" * is_declared
 
 
 def words_of(loss: PrivacyLoss) -> str:
@@ -62,12 +72,13 @@ def _of_base(unprotected: str | None) -> PrivacyCondition:
     )
 
 
-def _of_examples(uses: ExampleUses, *, has_noise: bool) -> tuple[PrivacyCondition, ...]:
+def _of_examples(uses: ExampleUses, *, has_noise: bool, is_declared: bool) -> tuple[PrivacyCondition, ...]:
     return (
         PrivacyCondition(name="task", state="holds", why=EXAMPLE_TASK),
         PrivacyCondition(name="metrics", state="holds", why=NOISY_METRICS if has_noise else EXAMPLE_METRICS),
         _of_base(uses.unprotected),
         PrivacyCondition(name="counts", state="holds", why=EXAMPLE_COUNTS),
+        *[DECLARED] * is_declared,
     )
 
 
@@ -108,7 +119,8 @@ def _of_earlier(index: DataIndex | None, base_version: int | None) -> tuple[Priv
 def conditions_of(manifest: Manifest, index: DataIndex | None = None) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a version's epsilon; none if its run was not private."""
     if (uses := uses_of_version(manifest)) is not None:
-        return _of_examples(uses, has_noise=METRICS_DEVIATION in manifest.lineage)
+        has_trainer = any(file.name == keys.TRAINER_FILE for file in manifest.files)
+        return _of_examples(uses, has_noise=METRICS_DEVIATION in manifest.lineage, is_declared=has_trainer)
     if (privacy := privacy_of(manifest)) is not None:
         return _of_origins(privacy.origins)
     return _of_earlier(index, manifest.lineage.get("base_version")) if "epsilon" in manifest.lineage else ()
@@ -119,7 +131,8 @@ def conditions_of_run(
 ) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a private run's epsilon. `model` is that of any of its rounds, and `index` that of its data, if known."""
     if run.example_uses is not None:
-        return _of_examples(run.example_uses, has_noise=bool(run.site_needs and run.site_needs.noisy))
+        has_noise = bool(run.site_needs and run.site_needs.noisy)
+        return _of_examples(run.example_uses, has_noise=has_noise, is_declared=run.trainer is not None)
     if run.origins is None:
         return _of_earlier(index, run.input.base_version)
     return _of_origins(run.origins if model is None else as_published(run.origins, model.share))

@@ -2,6 +2,7 @@
 
 from edgetrain import limits
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunInput, TaskSpec
+from edgetrain.contracts.trainers import DP_SGD
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.examples import example_noise
 
@@ -56,6 +57,11 @@ def uncovered(spec: TaskSpec, settings: ClientSettings) -> str | None:
 
 def uncovered_task(spec: TaskSpec) -> str | None:
     """Return a sentence about what in a task would escape the noise of any `example_privacy`, or None if nothing would."""
+    if spec.trainer is not None and DP_SGD not in spec.trainer.takes:
+        return (
+            f"example_privacy cannot cover task {spec.task!r}, which has its own trainer, whose steps Edgetrain cannot clip: let train "
+            f"do DP-SGD itself, with the parameter {DP_SGD} (docs/example_privacy.md), or use privacy for whole clients (--epsilon)"
+        )
     if spec.statistics:
         return (
             f"example_privacy cannot cover task {spec.task!r}, because {spec.statistics[0]} is computed from whole batches: expected "

@@ -22,6 +22,10 @@ ORDERS: Final = (*(1 + n / 8 for n in range(1, 40)), *range(6, 64), 80, 96, 128,
 REACH: Final = 10
 #: Relative precision of the search for a noise multiplier.
 PRECISION: Final = 1.001
+#: Divergences that differ by this fraction count as equal, as those of a rate and of the same rate in float32 do.
+ROUNDING: Final = 1e-6
+#: Far below any delta in use.
+LEAST_DELTA: Final = 1e-30
 
 
 def example_epsilon(releases: Iterable[tuple[ExamplePrivacy, int]], delta: float) -> float:
@@ -59,6 +63,19 @@ def example_noise(
     return ceil(high * 1e4) / 1e4
 
 
+def is_within(releases: Iterable[tuple[ExamplePrivacy, int]], allowed: Iterable[tuple[ExamplePrivacy, int]]) -> bool:
+    """Return whether every epsilon that includes the `allowed` releases also holds for these releases in their place.
+
+    Further releases and a larger delta only lower the best order, so those above the best one for `LEAST_DELTA` never count.
+    """
+    steps, most = _by_kind(releases), _by_kind(allowed)
+    if steps <= most:
+        return True
+    bounds = _bounds(most, LEAST_DELTA)
+    counted = list(zip(_total(steps), _total(most), strict=True))[: bounds.index(min(bounds)) + 1]
+    return all(one <= other * (1 + ROUNDING) for one, other in counted)
+
+
 def _by_kind(releases: Iterable[tuple[ExamplePrivacy, int]]) -> Counter[tuple[float, float]]:
     steps = Counter[tuple[float, float]]()
     for privacy, count in releases:
@@ -72,14 +89,21 @@ def _epsilon(steps: dict[tuple[float, float], int], delta: float) -> float:
     """Return the epsilon of these numbers of steps, by their noise multiplier and sampling rate."""
     if not 0 < delta < 1:
         raise ValueError(f"delta is {delta!r}: expected a number between 0 and 1")
-    if not steps:
-        return 0.0
+    return max(0.0, float(min(_bounds(steps, delta)))) if steps else 0.0
+
+
+def _bounds(steps: dict[tuple[float, float], int], delta: float) -> list[float]:
+    """Return the bound on epsilon for each order."""
+    return [
+        divergence + log1p(-1 / order) - log(delta * order) / (order - 1)
+        for order, divergence in zip(ORDERS, _total(steps), strict=True)
+    ]
+
+
+def _total(steps: dict[tuple[float, float], int]) -> list[float]:
+    """Return the divergence of all these steps for each order."""
     by_kind = [[count * divergence for divergence in _divergences(*kind)] for kind, count in steps.items()]
-    bounds = (
-        fsum(divergences) + log1p(-1 / order) - log(delta * order) / (order - 1)
-        for order, *divergences in zip(ORDERS, *by_kind, strict=True)
-    )
-    return max(0.0, float(min(bounds)))
+    return [fsum(divergences) for _, *divergences in zip(ORDERS, *by_kind, strict=True)]
 
 
 @lru_cache(maxsize=256)

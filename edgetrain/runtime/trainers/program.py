@@ -12,8 +12,9 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
-from edgetrain.contracts.trainers import TrainerSpec
+from edgetrain.contracts.trainers import DP_SGD, TrainerSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, ProgramInvalid, TaskInvalid, TrainingFailed
+from edgetrain.federated.privacy.example_settings import uncovered
 from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.own_data import Inputs, OwnData, Reader, Reading, as_array
 from edgetrain.runtime.program import Outcome, TrainingProgram
@@ -22,6 +23,7 @@ from edgetrain.runtime.steps import Correction
 from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given, like
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.dp_sgd import DpSgd, call_train, check_declared
 from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
@@ -87,8 +89,10 @@ class TrainerProgram:
             DataInvalid: the examples or `base` do not match `spec`, or the settings need what only a built program does.
             TrainingFailed: the code raises, returns something else than weights, or leaves out what the round needs.
         """
-        if settings.example_privacy is not None or optimizer is not None:
-            raise DataInvalid(f"task {self.spec.task!r} has a trainer, which cannot train by DP-SGD or share moments")
+        if optimizer is not None:
+            raise DataInvalid(f"task {self.spec.task!r} has a trainer, which cannot share moments")
+        if (reason := uncovered(self.spec, settings)) is not None:
+            raise DataInvalid(reason)
         takes, arguments = self._trainer.takes, self._arguments(base, x, y)
         if SAMPLE_WEIGHT in y and SAMPLE_WEIGHT not in takes:
             raise DataInvalid(f"the examples have {SAMPLE_WEIGHT}: expected this parameter in the trainer's train")
@@ -103,19 +107,21 @@ class TrainerProgram:
             "correct": correct,
             "seed": seed,
             "round": round_number,
+            DP_SGD: DpSgd.of(settings),
         }
         if SAMPLE_WEIGHT in takes:
             offered[SAMPLE_WEIGHT] = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
         with self._calling("train", arguments, TrainingFailed, seed) as train:
-            returned = train(**{name: offered[name] for name in takes})
+            returned, declared = call_train(lambda: train(**{name: offered[name] for name in takes}), settings)
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
+            notes = () if batches.stopped else check_declared(declared, settings, takes)
             if not batches.stopped:
                 _check_used(takes, batches, correct, mu, correction)
                 if self._trainer.uses_sgd and not steps:
                     raise Misused('uses_sgd is set, but the number of steps is unknown: return weights, {"steps": ...}')
-        return Outcome(weights, loss, steps, batches.stopped)
+        return Outcome(weights, loss, steps, batches.stopped, notes)
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
         """Call the user's `evaluate`, and return `loss` and the task's metrics. They may be NaN.

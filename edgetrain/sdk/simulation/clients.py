@@ -95,7 +95,7 @@ def training(
     """Start the processes, yield the functions that train a cohort and measure a model in them, and end them afterwards.
 
     `stores` are those below `folder`. `trainer_notes` is given if the task has its own trainer. It receives the different reasons
-    for which clients were refused.
+    for which clients were refused, and their different notes.
     """
     state_table, runs = cast("MemoryStateTable", stores.state_table), cast("FolderStore", stores.runs)
     from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
@@ -105,19 +105,24 @@ def training(
     alike = {name: os.environ.get(name) or value for name, value in ALIKE.items()} if trainer_notes else None
     with ProcessPoolExecutor(processes or cores, env=alike) as pool, _naming_deaths():
 
+        def tell(message: str, start: str) -> None:
+            if trainer_notes is not None and message not in told and len(told) < MOST_NOTES:
+                told.add(message)
+                trainer_notes(f"{start}: {message}")
+
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
             nonlocal are_short
             sent, seconds = joined(batches, processes or cores) if are_short else batches, 0.0
-            for receipts, refusals in pool.map(partial(work, cohort.run_id, cohort.round), sent):
+            for receipts, refusals, notes in pool.map(partial(work, cohort.run_id, cohort.round), sent):
                 for receipt in receipts:
                     seconds += receipt.seconds or 0.0
                     runs.know(receipt.key, receipt.sha256)
                     state_table.put_receipt(receipt)
                 for refusal in refusals:
                     state_table.put_refusal(refusal)
-                    if trainer_notes is not None and refusal.message not in told and len(told) < MOST_NOTES:
-                        told.add(refusal.message)
-                        trainer_notes(f"Client {refusal.client} is refused in round {cohort.round}: {refusal.message}")
+                    tell(refusal.message, f"Client {refusal.client} is refused in round {cohort.round}")
+                for note in notes:
+                    tell(note, f"At a client in round {cohort.round}")
             are_short = seconds < SHORT_SECONDS * len(batches)
 
         def measure(run: RunRecord, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
@@ -154,12 +159,17 @@ def _measure(folder: Path, is_private: bool, run: RunRecord, model: ModelPointer
 
 def _train(
     folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch
-) -> tuple[list[Receipt], list[Refusal]]:
-    """Train a batch as TrainClient does. Return what it wrote into the state table."""
-    state_table = MemoryStateTable()
+) -> tuple[list[Receipt], list[Refusal], list[str]]:
+    """Train a batch as TrainClient does. Return what it wrote into the state table, and its clients' notes."""
+    state_table, notes = MemoryStateTable(), list[str]()
     deadline = time.time() + PATIENCE_SECONDS
     request = TrainClientRequest(run_id=run_id, round=number, batch=batch, deadline=deadline)
     logging.getLogger(train_client.__module__).setLevel(logging.ERROR)  # the state table has the refusals
     with nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
-        train_client(SharedStores(folder_stores(folder, state_table, is_private=is_private)), PROGRAMS, request)
-    return list(state_table.receipt_rows.values()), list(state_table.refusal_rows.values())
+        train_client(
+            SharedStores(folder_stores(folder, state_table, is_private=is_private)),
+            PROGRAMS,
+            request,
+            note=notes.append,
+        )
+    return list(state_table.receipt_rows.values()), list(state_table.refusal_rows.values()), notes

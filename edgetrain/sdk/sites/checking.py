@@ -190,3 +190,8 @@ def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> I
         yield "No metrics will be shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
     if spec is not None and policy.max_example_epsilon is not None and (lack := uncovered_task(spec)) is not None:
         yield f"All training will be refused: {lack}"
+    elif spec is not None and policy.max_example_epsilon is not None and spec.trainer is not None:
+        yield (
+            f"The privacy budget trusts {spec.trainer.file}: read whether its train clips each example's gradient, and adds the noise "
+            "that it declares"
+        )

@@ -73,6 +73,9 @@ class SiteLogDocument(Document):
         description="What all updates by DP-SGD and all metrics with noise reveal about one example; null if there was none."
     )
     has_noisy_metrics: bool = Field(default=False, description="Whether the policy shares metrics with noise.")
+    has_trainers: bool = Field(
+        default=False, description="Whether the policy allows trainers, whose DP-SGD is as their code declares it."
+    )
     epsilon: float | None = Field(
         description="What the updates within `max_epsilon` reveal about the site; null if there was none."
     )

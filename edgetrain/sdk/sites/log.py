@@ -24,6 +24,7 @@ def read_log(store: ObjectStore, policy: SitePolicy, last: int | None) -> SiteLo
         example_epsilon=example_epsilon(spent.example_steps, policy.delta) if spent.example_steps else None,
         epsilon=epsilon_at(spent.cost, policy.delta) if spent.cost else None,
         has_noisy_metrics=any("noisy_metrics" in rules.shares for rules in policy.tasks.values()),
+        has_trainers=any(rules.trainers for rules in policy.tasks.values()),
         delta=policy.delta,
         entries=tuple(reversed([entry_of(store, record, noted) for record in itertools.islice(log.records(), last)])),
     )

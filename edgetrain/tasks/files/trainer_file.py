@@ -14,7 +14,7 @@ from pydantic import ValidationError
 from edgetrain.checks.sentences import sentence_of
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TensorSpec
 from edgetrain.contracts.tasks import NO_INPUT
-from edgetrain.contracts.trainers import unread, without_arrays
+from edgetrain.contracts.trainers import DP_SGD, unread, without_arrays
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.runtime.trainers.arrays import Array, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
@@ -138,6 +138,13 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     if not isinstance(uses_sgd, bool) or (uses_sgd and "learning_rate" not in parameters):
         raise TaskInvalid(
             f"{path}: uses_sgd is {uses_sgd!r}: expected False, or True and a train with the parameter learning_rate"
+        )
+    if DP_SGD in parameters and (
+        "seed" in parameters or parameters[DP_SGD].default not in (None, inspect.Parameter.empty)
+    ):
+        raise TaskInvalid(
+            f"{path}: train takes {DP_SGD}: expected it with the default None, since the run sets the noise, and without the parameter "
+            "seed, since a seed can be guessed; the global generators are seeded in secret"
         )
     if parameters.keys() >= {"correct", "proximal_mu"}:
         raise TaskInvalid(

@@ -7,7 +7,7 @@ import dp_accounting
 import pytest
 
 from edgetrain.contracts import ExamplePrivacy
-from edgetrain.federated.privacy.examples import ORDERS, example_epsilon, example_noise
+from edgetrain.federated.privacy.examples import ORDERS, example_epsilon, example_noise, is_within
 
 DELTA = 1e-5
 WHOLE_ORDERS = [order for order in ORDERS if order == int(order)]
@@ -74,3 +74,16 @@ def test_a_function_without_numpy_can_load_it():
         "import sys, edgetrain.federated.privacy.examples; print({'numpy', 'scipy', 'dp_accounting'} & {*sys.modules})"
     )
     assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == "set()"
+
+
+@pytest.mark.parametrize("delta", [1e-3, 1e-12])
+@pytest.mark.parametrize("rounds", [1, 50])
+def test_steps_within_those_of_a_round_never_have_a_larger_epsilon(rounds: int, delta: float) -> None:
+    def steps(noise: float, rate: float, count: int) -> list[tuple[ExamplePrivacy, int]]:
+        return [(ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=rate), count)]
+
+    allowed = steps(2, 0.25, 8)
+    tried = [steps(noise, rate, count) for noise in (1, 2, 4) for rate in (0.02, 0.25, 1) for count in (1, 9, 900)]
+    within = [one for one in tried if is_within(one, allowed)]
+    assert steps(2, 0.02, 900) in within
+    assert max(example_epsilon(one * rounds, delta) for one in within) <= example_epsilon(allowed * rounds, delta)

@@ -13,7 +13,7 @@ export const VersionFile = record({
 export type VersionFile = Read<typeof VersionFile>;
 
 export const PrivacyCondition = record({
-  name: oneOf("task", "metrics", "base", "counts"),
+  name: oneOf("task", "metrics", "base", "counts", "noise"),
   state: oneOf("holds", "unknown", "broken"),
   why: anyText,
 });
