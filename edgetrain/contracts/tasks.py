@@ -378,7 +378,14 @@ class TaskSpec(Contract):
     @property
     def evaluated(self) -> tuple[str, ...]:
         """Return the metrics, with the loss, whose values a trainer's `evaluate` returns. Over several clients they are means."""
-        return () if self.trainer is None else ("loss", *self.metrics)
+        if self.trainer is None or self.loss != "own":
+            return ()
+        return ("loss", *(self.own_metrics if self.trainer.predicts else self.metrics))
+
+    @property
+    def predicts(self) -> bool:
+        """Return whether the task has a trainer that returns its answers."""
+        return self.trainer is not None and self.trainer.predicts
 
     @property
     def parameters(self) -> int:

@@ -55,6 +55,8 @@ class TrainerSpec(Contract):
     dtypes: dict[str, str] = Field(default_factory=dict)
     #: What is delivered with the code, by its path in the code's folder. The hash covers it.
     files: dict[str, TrainerFile] = Field(default_factory=dict, exclude_if=lambda files: not files)
+    #: Whether its `predict` returns answers, from which the usual metrics are computed. Then `evaluate` is optional.
+    predicts: bool = Field(default=False, exclude_if=lambda predicts: not predicts)
     reads: bool = Field(default=False, exclude_if=lambda reads: not reads)
 
     @property

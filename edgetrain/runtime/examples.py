@@ -18,6 +18,9 @@ FloatArray = npt.NDArray[np.float32]
 IntArray = npt.NDArray[np.int32]
 #: float32 represents all whole numbers up to here.
 EXACT: Final = 2**24
+FOR_STEPS: Final = (
+    "; for a class for each step or pixel, the task has to declare their shape (docs/tasks.md#kinds-of-tasks)"
+)
 
 
 def read_arrays(path: Path, names: Collection[str]) -> dict[str, Array]:
@@ -160,7 +163,7 @@ def _shaped(where: str, x: Array, shape: tuple[int, ...]) -> FloatArray:
 def _classes(where: str, y: Array, labels: Sequence[str]) -> IntArray:
     """Return the samples' classes."""
     if y.ndim > 2:
-        raise DataFileInvalid(f"{where}: y is {y.dtype} {list(y.shape)}: expected one class for each sample")
+        raise DataFileInvalid(f"{where}: y is {y.dtype} {list(y.shape)}: expected one class for each sample{FOR_STEPS}")
     if y.ndim == 2 and y.shape[1] != 1:
         return _from_one_hot(where, y, labels)
     written = y.reshape(-1)
@@ -182,7 +185,7 @@ def _from_one_hot(where: str, y: Array, labels: Sequence[str]) -> IntArray:
     """Return the classes in an array with a column for each: 1 in the sample's own, 0 in all others."""
     if labels and y.shape[1] != len(labels):
         raise DataFileInvalid(
-            f"{where}: y has the shape {list(y.shape)}: expected one class for each sample, or {len(labels)} columns"
+            f"{where}: y has the shape {list(y.shape)}: expected one class for each sample, or {len(labels)} columns{FOR_STEPS}"
         )
     ones = (y == 1) if y.dtype.kind != "b" else y
     wrong = np.flatnonzero((ones.sum(axis=1) != 1) | (ones != (y != 0)).any(axis=1))

@@ -1,7 +1,7 @@
 """The two kinds of a task's program: one that was built from Keras, and a user's own trainer (`edgetrain.runtime.trainers`)."""
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Generator, Mapping
 from pathlib import Path
 from typing import Protocol, TypeAlias, runtime_checkable
 
@@ -46,7 +46,13 @@ class SelfTrainingProgram(Protocol):
         ...
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
-        """Return `loss` and the metrics that `spec` names. They may be NaN."""
+        """Return the metrics of `spec.evaluated`, which may be NaN. If the trainer predicts, the loss may be missing."""
+        ...
+
+    def predict(
+        self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
+    ) -> Generator[tuple[Array, Array], None, None]:
+        """Yield logits or numbers [rows, labels] with their labels, in pieces, if `spec.predicts`. The caller closes the generator."""
         ...
 
 

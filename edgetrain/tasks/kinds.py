@@ -7,7 +7,7 @@ from typing import Any, Final, Generic, TypeVar, cast, get_args
 from edgetrain.contracts import METRICS, SHORT_METRICS, Kind, TensorSpec, find_metric
 from edgetrain.contracts.metrics import ENDINGS
 from edgetrain.detection.centres import LOSSES as OF_DETECTORS
-from edgetrain.runtime.metrics.task_metrics import can_measure
+from edgetrain.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure
 
 Found = TypeVar("Found")
 
@@ -38,12 +38,6 @@ OTHER_NAMES: Final = {
     "mape": "mean_absolute_percentage_error",
     "mse": "mean_squared_error",
     "msle": "mean_squared_logarithmic_error",
-}
-LOSS_OF_KIND: Final[dict[Kind, str]] = {
-    "classification": CLASSES,
-    "multilabel": "binary_crossentropy",
-    "regression": "mean_squared_error",
-    "detection": "centres",
 }
 METRICS_OF_KIND: Final[dict[Kind, tuple[str, ...]]] = {
     "classification": ("accuracy",),

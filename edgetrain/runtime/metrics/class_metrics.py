@@ -220,6 +220,12 @@ CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
     "squared_hinge": squared_hinge,
     "categorical_hinge": categorical_hinge,
 }
+#: The metrics that depend only on which classes or labels are predicted, and not on their scores.
+OF_CHOICES: Final = frozenset(
+    {"accuracy", "binary_accuracy", "categorical_accuracy", "sparse_categorical_accuracy", "mean_io_u", "dice", "iou"}
+    | {prefix + name for prefix in ("", "micro_") for name in ("precision", "recall", "f1_score")}
+    | {"true_positives", "false_positives", "true_negatives", "false_negatives"}
+)
 
 
 def _mean_share(answers: Answers, *, of_truth: float) -> float:

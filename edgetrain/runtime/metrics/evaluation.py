@@ -1,14 +1,15 @@
 """Evaluate a model on test examples, and summarise the results of several clients."""
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import METRICS, ClientEvaluation, MetricSpread, TaskSpec, metric_of
+from edgetrain.contracts import METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
 from edgetrain.detection.anchors import ssd_anchors
 from edgetrain.detection.centres import detector_of, read_answer
 from edgetrain.detection.detections import Detection, detections_of
@@ -16,13 +17,15 @@ from edgetrain.detection.scoring import average_precision
 from edgetrain.detection.thresholds import Thresholds, counts_of, thresholds_of
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.runtime.labels import CHECKS
-from edgetrain.runtime.metrics.task_metrics import can_measure, measured
+from edgetrain.runtime.metrics.task_metrics import LOSS_OF_KIND, can_measure, measured
 from edgetrain.runtime.own_data import Inputs, as_array
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
+#: Returns a task's own metrics for labels, answers, and which of them are counted.
+Measure = Callable[[Array, Float32, Array | None], dict[str, float]]
 #: Average precision also needs detections with low scores.
 MIN_SCORE: Final = 0.01
 
@@ -50,12 +53,10 @@ def evaluate(
     Raises:
         DataInvalid: there are no examples, or examples or weights do not match `program.spec`.
         ModelDiverged: the loss is not finite.
-        TaskInvalid: a trainer's `evaluate` fails. Of its metrics, those that are not finite are left out.
+        TaskInvalid: a trainer's `evaluate` or `predict` fails. Of its metrics, those that are not finite are left out.
     """
     if isinstance(program, SelfTrainingProgram):
-        own = program.evaluate(weights, x, y)
-        _check_loss(program.spec, own["loss"], len(x))
-        return {name: value for name, value in own.items() if math.isfinite(value)}
+        return _of_trainer(program, weights, x, y, only_defined=only_defined)
     found = tested(program, weights, x, y)
     if found is None:
         if only_defined:
@@ -65,6 +66,51 @@ def evaluate(
         program.spec, found.answers, found.labels, program.measure, found.counted, only_defined=only_defined
     )
     return {"loss": found.loss, **scores}
+
+
+def _of_trainer(
+    program: SelfTrainingProgram,
+    weights: Mapping[str, Float32],
+    x: Inputs,
+    y: Mapping[str, Array],
+    *,
+    only_defined: bool,
+) -> dict[str, float]:
+    """Return a trainer's metrics. All its answers are held at once, which a tally avoids."""
+    spec, own = program.spec, evaluated(program, weights, x, y)
+    if pieces := list(predicted(program, weights, x, y, for_loss="loss" not in own)):
+        answers, labels = (
+            np.concatenate(arrays) for arrays in zip(*((one.answers, one.labels) for one in pieces), strict=True)
+        )
+        loss = math.fsum(one.loss * len(one.labels) for one in pieces) / len(labels)
+        own = {"loss": loss, **scores_of(spec, answers, labels, only_defined=only_defined), **own}
+    return {name: own[name] for name in ("loss", *spec.metrics) if math.isfinite(own.get(name, math.nan))}
+
+
+def evaluated(
+    program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]
+) -> dict[str, float]:
+    """Return the metrics of a trainer's `evaluate`, if it has one. For the errors see `evaluate`."""
+    own = program.evaluate(weights, x, y)
+    _check_loss(program.spec, own.get("loss", 0.0), len(x))
+    return own
+
+
+def predicted(
+    program: SelfTrainingProgram, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
+) -> Generator[Tested, None, None]:
+    """Yield the answers of a trainer's `predict`, if it has one, in pieces with the usual loss. For the errors see `evaluate`."""
+    spec = program.spec
+    if not spec.predicts:
+        return
+    with closing(program.predict(weights, x, y, for_loss=for_loss)) as pieces:
+        for answers, labels in pieces:
+            if not np.isfinite(answers).all():
+                raise ModelDiverged(
+                    f"predict returns NaN or an infinite number: expected finite answers{spec.rate_advice}"
+                )
+            loss = _loss_of(spec.kind, LOSS_OF_KIND[spec.kind], answers, labels)
+            yield Tested(labels, answers, None, math.nan if loss is None else loss)
 
 
 def tested(
@@ -79,7 +125,11 @@ def tested(
     answers, counted = program.infer(weights, x), program.counted(x)
     if counted is not None and not counted.any():
         return None
-    loss = _loss_of(program.spec, *((answers, labels) if counted is None else (answers[counted], labels[counted])))
+    loss = _loss_of(
+        program.spec.kind,
+        program.spec.loss,
+        *((answers, labels) if counted is None else (answers[counted], labels[counted])),
+    )
     if loss is None:
         loss = program.loss(weights, x, {tensor.name: labels})
     _check_loss(program.spec, loss, len(x))
@@ -95,7 +145,7 @@ def scores_of(
     spec: TaskSpec,
     answers: Float32,
     labels: Array,
-    measure: Callable[[Array, Float32, Array | None], dict[str, float]] | None = None,
+    measure: Measure | None = None,
     counted: Array | None = None,
     *,
     only_defined: bool = False,
@@ -128,12 +178,12 @@ def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...
     return [detections_of(read_answer(answer), anchors, detector, min_score=MIN_SCORE) for answer in answers]
 
 
-def _loss_of(spec: TaskSpec, answers: Float32, labels: Array) -> float | None:
+def _loss_of(kind: Kind, loss: str, answers: Float32, labels: Array) -> float | None:
     """Return the mean loss, or None if only the program can compute it."""
-    if spec.loss == "softmax_cross_entropy":
+    if loss == "softmax_cross_entropy":
         return cross_entropy(answers.reshape(-1, answers.shape[-1]), labels.reshape(-1))
-    if spec.loss in METRICS and METRICS[spec.loss].is_error and can_measure(spec.kind, spec.loss):
-        return measured(spec.kind, [spec.loss], labels, answers)[spec.loss]
+    if loss in METRICS and METRICS[loss].is_error and can_measure(kind, loss):
+        return measured(kind, [loss], labels, answers)[loss]
     return None
 
 

@@ -6,6 +6,7 @@ A tally has the number of examples and of rows, then the parts that the task's m
 
 import math
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -19,7 +20,7 @@ from edgetrain.contracts.quality import Findings
 from edgetrain.detection.findings import findings_of
 from edgetrain.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.errors import DataInvalid, ModelDiverged
-from edgetrain.runtime.metrics.evaluation import evaluate, tested
+from edgetrain.runtime.metrics.evaluation import evaluated, predicted, tested
 from edgetrain.runtime.metrics.tally_parts import (
     Formula,
     Part,
@@ -89,27 +90,35 @@ def tally_of(
     """
     layout = _layout_of(program.spec, constant_box)
     tally = np.zeros(layout.size, np.int64)
+    if not len(x):
+        return tally
     if isinstance(program, SelfTrainingProgram):
-        if len(x):
-            own, tally[:HEAD] = evaluate(program, weights, x, y), len(x)
-            for part, place in layout.places():
-                tally[place] = counted_mean(own.get(part.name, math.nan), len(x))
-        return tally
-    found = tested(program, weights, x, y) if len(x) else None
-    if found is None:
-        return tally
-    sample = Sample(program, found)
+        own = evaluated(program, weights, x, y)
+        with closing(predicted(program, weights, x, y, for_loss="loss" not in own)) as pieces:
+            for piece in pieces:
+                _count(tally, layout, Sample(program.spec, piece), own)
+        tally[ROWS] = rows = int(tally[ROWS]) if program.spec.predicts else len(x)
+        for part, place in layout.places():
+            if part.name in own and rows:
+                tally[place] = counted_mean(own[part.name], rows)
+    elif (found := tested(program, weights, x, y)) is not None:
+        _count(tally, layout, Sample(program.spec, found, program.measure))
+    tally[EXAMPLES] = len(x) if tally[ROWS] else 0
+    return tally
+
+
+def _count(tally: Tally, layout: _Layout, sample: Sample, given: Collection[str] = ()) -> None:
+    """Add a sample to a tally, except to the parts whose values are `given` in another way."""
+    advice = sample.spec.rate_advice
     if not np.isfinite(sample.answers).all():
-        raise ModelDiverged("some of the model's answers are not finite: a smaller learning rate may help")
-    tally[EXAMPLES], tally[ROWS] = len(x), sample.rows
+        raise ModelDiverged(f"some of the model's answers are not finite{advice}")
+    tally[ROWS] += sample.rows
     try:
         for part, place in layout.places():
-            tally[place] = part.count(sample, layout.bins).reshape(-1)
+            if part.name not in given:
+                tally[place] = part.added(tally[place], part.count(sample, layout.bins).reshape(-1))
     except OverflowError as error:
-        raise ModelDiverged(
-            f"the model's errors cannot be added ({error}): a smaller learning rate may help"
-        ) from error
-    return tally
+        raise ModelDiverged(f"the model's errors cannot be added ({error}){advice}") from error
 
 
 def metrics_of(
@@ -145,9 +154,7 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
         if (part.histograms or part.name == CONSTANT_AP50) and tally[place].min() < 0:
             return f"a count for {part.name} is negative"
     for name, value in metrics_of(spec, tally, constant_box=constant_box).items():
-        is_known = (
-            spec.trainer is None and name not in spec.own_metrics
-        )  # a user's code may mean something else by a name
+        is_known = name not in (*spec.evaluated, *spec.own_metrics)  # a user's code may mean something else by a name
         if is_known and metric_of(name).is_share and not -ROUNDING <= value <= 1 + ROUNDING:
             return f"its {name} is {value:g}"
     return None

@@ -17,10 +17,9 @@ from edgetrain.detection.scoring import Matches, matches_of
 from edgetrain.detection.thresholds import ScoreCounts
 from edgetrain.federated.sums.wide_sums import FRACTION, LARGEST, WIDTH, digits_of, numbers_in, products_of, sum_of
 from edgetrain.runtime.metrics.class_metrics import Answers, Counts, mean_of, overlap_of, share_of
-from edgetrain.runtime.metrics.evaluation import MIN_SCORE, Tested, detections_in
+from edgetrain.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
 from edgetrain.runtime.metrics.number_metrics import OF_VARIANCE
 from edgetrain.runtime.metrics.task_metrics import answers_of, measured, numbers_of
-from edgetrain.runtime.program import TrainingProgram
 
 Array = npt.NDArray[Any]
 #: Metric -> the weight of a label's examples in its divisor; the rest is that of the predictions.
@@ -45,16 +44,17 @@ NO_VARIANCE: Final = Fraction(2**20, 2**FRACTION)
 
 
 class Sample:
-    """A model's answers for a site's test set, in the forms that the parts count. Padding is left out."""
+    """A model's answers for a site's test set, in the forms that the parts count. Padding is left out.
 
-    def __init__(self, program: TrainingProgram, tested: Tested) -> None:
-        self._program, self._tested, self.spec = program, tested, program.spec
+    `measure` computes the metrics that a Keras task defines as functions.
+    """
+
+    def __init__(self, spec: TaskSpec, tested: Tested, measure: Measure | None = None) -> None:
+        self._measure, self._tested, self.spec = measure, tested, spec
         kept = slice(None) if tested.counted is None else tested.counted
         self.labels, self.answers = tested.labels[kept], tested.answers[kept]
         #: The weight of a site's mean: its examples, or their steps that count.
-        self.rows = (
-            len(tested.labels) * math.prod(self.spec.steps) if tested.counted is None else int(tested.counted.sum())
-        )
+        self.rows = self.labels.size if spec.kind == "classification" else len(self.labels)
 
     @cached_property
     def classes(self) -> Answers:
@@ -76,7 +76,8 @@ class Sample:
 
     @cached_property
     def _own(self) -> dict[str, float]:
-        return self._program.measure(self._tested.labels, self._tested.answers, self._tested.counted)
+        tested = self._tested
+        return {} if self._measure is None else self._measure(tested.labels, tested.answers, tested.counted)
 
 
 @dataclass(frozen=True)
@@ -87,6 +88,19 @@ class Part:
     count: Callable[[Sample, int], Array]
     fixed: int = 0
     histograms: int = 0
+    #: The position from which its numbers are the digits of wide sums.
+    digits_from: int | None = None
+
+    def added(self, one: Counts, other: Counts) -> Counts:
+        """Return the part for the examples of both, with digits as small as those of each.
+
+        Raises:
+            OverflowError: a sum is too large.
+        """
+        total = one + other
+        if self.digits_from is not None:
+            total[self.digits_from :] = digits_of(numbers_in(total[self.digits_from :]))
+        return total
 
     def size(self, bins: int) -> int:
         """Return its length in a tally."""
@@ -99,19 +113,20 @@ Formula = Callable[[Counts, int, bool], float]
 
 def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
     """Return what sites count for a metric, and its formula."""
-    if spec.trainer is not None:  # its `evaluate` returns values, and no answers to count
+    if metric in spec.evaluated:  # a value, without answers to count
         return _mean_part(metric), _mean
     name, width = SHORT_METRICS.get(metric, metric), len(spec.labels)
     first = int(spec.kind == "classification" and width == len(("no", "yes")))  # see `Answers.counted`
     foreground = slice(int(spec.kind == "classification"), None)  # see `Answers.foreground`
     by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)
     pooled = Part("pooled labels", _count_pooled, 4)
+    moments = Part("moments", _count_moments, 5 * WIDTH * width, digits_from=0)
     ranks = Part("pooled ranks", lambda sample, bins: _count_ranks(sample.classes.pooled, bins), histograms=2)
     recipes: dict[str, tuple[Part, Formula]] = {
         **{one: (by_label, partial(_share, of_truth, slice(first, None), 0)) for one, of_truth in SHARES.items()},
         **{f"micro_{one}": (pooled, partial(_share, of_truth, slice(None), 1)) for one, of_truth in SHARES.items()},
         **{cell: (pooled, partial(_cell, factors)) for cell, factors in CELLS.items()},
-        **{one: (Part("moments", _count_moments, 5 * WIDTH * width), partial(_of_moments, one)) for one in OF_VARIANCE},
+        **{one: (moments, partial(_of_moments, one)) for one in OF_VARIANCE},
         "mean_io_u": (by_label, lambda sums, *_: overlap_of(sums.reshape(3, -1))),
         "dice": (by_label, partial(_share, SHARES["f1_score"], foreground, 0)),
         "iou": (by_label, partial(_overlap, foreground)),
@@ -141,7 +156,7 @@ def constant_recipe(spec: TaskSpec, room: int) -> tuple[Part, Formula]:
 
 
 def _mean_part(metric: str) -> Part:
-    return Part(metric, partial(_count_mean, metric), 1 + WIDTH)
+    return Part(metric, partial(_count_mean, metric), 1 + WIDTH, digits_from=1)
 
 
 def _count_mean(metric: str, sample: Sample, _: int) -> Counts:

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -13,6 +13,13 @@ from edgetrain.runtime.metrics.class_metrics import CLASS_METRICS, Answers
 from edgetrain.runtime.metrics.number_metrics import NUMBER_METRICS, OF_VARIANCE
 
 Array = npt.NDArray[Any]
+#: The usual loss of each kind of task.
+LOSS_OF_KIND: Final[dict[Kind, str]] = {
+    "classification": "softmax_cross_entropy",
+    "multilabel": "binary_crossentropy",
+    "regression": "mean_squared_error",
+    "detection": "centres",
+}
 
 
 def can_measure(kind: Kind, metric: str) -> bool:

@@ -1,8 +1,8 @@
-"""A user's `read`, `train` and `evaluate` behind the methods of a training program."""
+"""A user's `read`, `train`, `evaluate` and `predict` behind the methods of a training program."""
 
 import math
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from numbers import Integral
 from pathlib import Path
@@ -20,6 +20,7 @@ from edgetrain.runtime.own_data import Inputs, OwnData, Reader, Reading, as_arra
 from edgetrain.runtime.program import Outcome, TrainingProgram
 from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction
+from edgetrain.runtime.trainers.answers import pieces_of
 from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given, like
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
@@ -110,7 +111,9 @@ class TrainerProgram:
             DP_SGD: DpSgd.of(settings),
         }
         if SAMPLE_WEIGHT in takes:
-            offered[SAMPLE_WEIGHT] = np.array(y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones(len(x)), np.float32)
+            offered[SAMPLE_WEIGHT] = np.array(
+                y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones((len(x), *self.spec.steps)), np.float32
+            )
         with self._calling("train", arguments, TrainingFailed, seed) as train:
             returned, declared = call_train(lambda: train(**{name: offered[name] for name in takes}), settings)
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
@@ -124,21 +127,30 @@ class TrainerProgram:
         return Outcome(weights, loss, steps, batches.stopped, notes)
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
-        """Call the user's `evaluate`, and return `loss` and the task's metrics. They may be NaN.
+        """Call the user's `evaluate`, if it has one, and return its metrics. They may be NaN.
 
         Raises:
             DataInvalid: the examples or the weights do not match `spec`.
             TaskInvalid: the code raises, or returns other metrics.
         """
-        arguments, names = self._arguments(weights, x, y), ("loss", *self.spec.metrics)
-        with self._calling("evaluate", arguments, TaskInvalid) as evaluate:
+        if not self.spec.evaluated:
+            return {}
+        with self._calling("evaluate", self._arguments(weights, x, y), TaskInvalid) as evaluate:
             returned = evaluate()
-            if not isinstance(returned, Mapping) or returned.keys() != set(names):
-                shown = list(returned) if isinstance(returned, Mapping) else type(returned).__name__
-                raise Misused(
-                    f"evaluate returns {shown}: expected a dict with {', '.join(names)}, which is the loss and the file's `metrics`"
-                )
-            return {name: _number("evaluate", name, returned[name]) for name in names}
+            return {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
+
+    def predict(
+        self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
+    ) -> Generator[tuple[Array, Array], None, None]:
+        """Call the user's `predict`, and yield its answers with their labels (`edgetrain.runtime.trainers.answers`).
+
+        Raises:
+            DataInvalid: the examples or the weights do not match `spec`.
+            TaskInvalid: the code raises, or returns something else.
+        """
+        given, inputs, *labels = self._arguments(weights, x, y)
+        with self._calling("predict", (given, inputs), TaskInvalid) as predict:
+            yield from pieces_of(self.spec, predict(), labels[0] if labels else None, for_loss=for_loss)
 
     @contextmanager
     def _module(self, kind: type[EdgetrainError]) -> Iterator[ModuleType]:
@@ -199,6 +211,26 @@ def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:
     if steps is not None and (not isinstance(steps, Integral) or int(steps) < 1):
         raise Misused(f"train returns {steps!r} steps: expected a whole number from 1")
     return returned[0], loss, int(steps or 0)
+
+
+def _metrics_in(returned: Any, spec: TaskSpec) -> list[str]:
+    """Return the names of the metrics that `evaluate` has returned, in the task's order."""
+    names = spec.evaluated
+    if not isinstance(returned, Mapping):
+        has_answers = isinstance(returned, Iterator | list | tuple) or len(getattr(returned, "shape", ()))
+        remedy = "; if it returns the model's answers, name it `predict`" if has_answers else ""
+        raise Misused(f"evaluate returns {type(returned).__name__}: expected a dict with {', '.join(names)}{remedy}")
+    if computed := [name for name in returned if name in spec.metrics and name not in names]:
+        raise Misused(
+            f"evaluate returns {computed[0]}, which is computed from the answers of predict: remove it, or give yours a name that "
+            "ends in _score or _error"
+        )
+    if returned.keys() | ({"loss"} if spec.predicts else set()) != set(names):
+        which = "`metrics` that do not follow from predict" if spec.predicts else "`metrics`"
+        raise Misused(
+            f"evaluate returns {list(returned)}: expected a dict with {', '.join(names)}, which is the loss and the file's {which}"
+        )
+    return [name for name in names if name in returned]
 
 
 def _number(what: str, name: str, value: Any) -> float:

@@ -40,6 +40,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         takes=task.takes,
         uses_sgd=task.uses_sgd,
         dtypes=dtypes,
+        predicts=task.predicts,
         reads=task.reads_own_data,
     )
     tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items())

@@ -25,8 +25,12 @@ from edgetrain.runtime.trainers.reading import read_parameters
 from edgetrain.tables import Columns
 from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask
+from edgetrain.tasks.files.trainer_measuring import has_predict, measuring_of
+from edgetrain.tasks.files.trainer_variables import Mentions, check_unused, shapes_of, statistics_of
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
+#: The same for a file that returns its answers.
+WITH_PREDICT: Final = ("initial_weights", "train", "predict")
 #: The name of a trainer's only model.
 TRAINER: Final = "trainer"
 #: Variables in the file that have the same meaning as a task's attributes.
@@ -49,6 +53,8 @@ class TrainerTask(ShortTask):
     takes: ClassVar[tuple[str, ...]]
     #: Whether the file states that `train` takes steps of SGD.
     uses_sgd: ClassVar[bool]
+    #: Whether its `predict` returns answers for Edgetrain to measure.
+    predicts: ClassVar[bool] = False
     #: The weights that the file itself names as statistics; None if it does not say.
     statistics: ClassVar[tuple[str, ...] | None]
     #: The file's `export(weights, folder)`, if it has one.
@@ -98,15 +104,19 @@ def code_of(file: Path) -> Code:
 
 def as_for_clients(names: Collection[str]) -> AbstractContextManager[None]:
     """Return the context in which a file with these global names is executed. A trainer draws the numbers that it draws at clients."""
-    return seeded(0) if set(FUNCTIONS) <= set(names) else nullcontext()
+    return seeded(0) if _are_complete(names) else nullcontext()
+
+
+def _are_complete(names: Collection[str]) -> bool:
+    return any(set(functions) <= set(names) for functions in (FUNCTIONS, WITH_PREDICT))
 
 
 def has_trainer(module: ModuleType) -> bool:
     """Return whether a file is meant as a trainer. One with a Keras model may use one or two of the names for other things."""
-    found = {name for name in (*FUNCTIONS, MODEL) if callable(vars(module).get(name))}
+    found = {name for name in (*FUNCTIONS, *WITH_PREDICT, MODEL) if callable(vars(module).get(name))}
     if MODEL in found:
-        return found >= set(FUNCTIONS) or hasattr(vars(module)[MODEL], "state_dict")
-    return bool(found)
+        return _are_complete(found) or hasattr(vars(module)[MODEL], "state_dict")
+    return bool(found - {"predict"})
 
 
 def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
@@ -116,16 +126,22 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         TaskInvalid: a function or a variable is missing or wrong.
     """
     defined, full = vars(module), path.absolute()
-    if missing := [name for name in FUNCTIONS if not callable(defined.get(name))]:
+    needed = WITH_PREDICT if callable(defined.get("predict")) else FUNCTIONS
+    if missing := [name for name in needed if not callable(defined.get(name))]:
         raise TaskInvalid(
-            f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} (docs/own_trainer.md), or a Keras `model`"
+            f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} or predict (docs/own_trainer.md), or a Keras `model`"
         )
-    reads = _has_read(module)
+    code, reads = code_of(full), _has_read(module)
+    mentions = Mentions.of(code.files.values())
+    predicts = has_predict(defined, mentions, path, reads=reads)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         _check_call(module, "initial_weights", ())
         if reads:
             read_parameters(module.read)
-        _check_call(module, "evaluate", WITH_READ if reads else FIRST)
+        if callable(defined.get("evaluate")):
+            _check_call(module, "evaluate", WITH_READ if reads else FIRST)
+        if predicts:
+            _check_call(module, "predict", WITH_READ if reads else FIRST[:2])
         parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST)
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
     name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
@@ -134,7 +150,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
     labels = settings.get("labels", (NUMBER,) if kind == "regression" else () if reads else None)
     if labels is None:
         raise TaskInvalid(f'{path} has no labels: expected the names of the classes, such as labels = ["no", "yes"]')
-    statistics, uses_sgd = defined.get("statistics"), defined.get("uses_sgd", False)
+    uses_sgd = defined.get("uses_sgd", False)
     if not isinstance(uses_sgd, bool) or (uses_sgd and "learning_rate" not in parameters):
         raise TaskInvalid(
             f"{path}: uses_sgd is {uses_sgd!r}: expected False, or True and a train with the parameter learning_rate"
@@ -150,24 +166,26 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path}: train takes correct and proximal_mu: expected only correct, which adds FedProx's term"
         )
-    code = code_of(full)
+    check_unused(defined, mentions, path, takes_weights=SAMPLE_WEIGHT in parameters)
+    example = _without_example(module, parameters, path) if reads else _example(defined, path)
     check_executed(path, code.files[code.main], defined)
     attributes: dict[str, Any] = {
         "title": re.sub(r"[-_]+", " ", str(name)).strip().capitalize(),
         "preprocessing": {},
         **settings,
-        **(_without_example(module, parameters, path) if reads else _example(defined, path)),
+        **example,
+        **shapes_of(defined, example["x"], labels, path, reads=reads),
+        **measuring_of(defined, labels, path, predicts=predicts),
         "name": name,
         "kind": kind,
         "labels": tuple(map(str, labels)) if isinstance(labels, range) else labels,
-        "loss": staticmethod(module.evaluate),
         "client": _client(defined.get("client", ClientSettings()), parameters, path),
         "weighted": SAMPLE_WEIGHT in parameters,
         "code": code,
         "folder": full.parent,
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
-        "statistics": tuple(map(str, statistics)) if isinstance(statistics, tuple | list) else None,
+        "statistics": statistics_of(defined),
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
         "_build": staticmethod(module.initial_weights),
         "_load": staticmethod(seeded(0)(module.load)) if callable(defined.get("load")) else None,
@@ -179,7 +197,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
 def _has_read(module: ModuleType) -> bool:
     """Return whether a file reads its clients' folders. One that takes arrays may use the name `read` for something else."""
     has_shape = "example_shape" in vars(module) or columns_of(module) is not None
-    return callable(vars(module).get("read")) and not (has_shape and _accepts(module.evaluate, FIRST))
+    takes_arrays = not callable(vars(module).get("evaluate")) or _accepts(module.evaluate, FIRST)
+    return callable(vars(module).get("read")) and not (has_shape and takes_arrays)
 
 
 def _accepts(function: Callable[..., Any], arguments: tuple[str, ...]) -> bool:
