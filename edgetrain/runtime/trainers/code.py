@@ -5,10 +5,12 @@ import json
 import linecache
 import sys
 import tarfile
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.abc import MetaPathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import decode_source, module_from_spec
 from pathlib import Path
 from types import CodeType, ModuleType
@@ -144,6 +146,34 @@ class Code:
         module = sys.modules[spec.name] = module_from_spec(spec)
         cast("_Loader", spec.loader).exec_module(module)
         return module
+
+    @contextmanager
+    def before_originals(self) -> Iterator[None]:
+        """Use this code's modules in the block even if Python finds others in the current folder, or in the one that it was read from."""
+        finder = _BeforeOriginals(self)
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), finder)
+        try:
+            yield
+        finally:
+            sys.meta_path.remove(finder)
+
+
+class _BeforeOriginals(MetaPathFinder):
+    """A script, a notebook and `python -m` have such a folder on `sys.path`. Its modules would find files that no client gets."""
+
+    def __init__(self, code: Code) -> None:
+        self._code = code
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
+    ) -> ModuleSpec | None:
+        is_own = path is None and _FINDER.look_up(name, None) is not None
+        if not is_own or (found := PathFinder.find_spec(name)) is None:
+            return None
+        folder = Path(next(iter(found.submodule_search_locations or ()), found.origin) or "").parent
+        main = folder / self._code.main
+        is_original = main.is_file() and main.read_bytes() == self._code.files[self._code.main]
+        return _FINDER.find_spec(name, None) if is_original or folder.resolve() == Path.cwd() else None
 
 
 class _Loader(SourceFileLoader):

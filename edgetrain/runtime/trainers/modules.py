@@ -29,7 +29,7 @@ def anew(code: Code) -> Iterator[ModuleType]:
     """
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
     earlier, main = _take_modules(code, paths), None
-    with _garbage_collected():
+    with _garbage_collected(), code.before_originals():
         try:
             with seeded(0):
                 main = code.run()

@@ -16,6 +16,7 @@ from edgetrain import keys, limits
 from edgetrain.device.allowed_code import sha256_of_code
 from edgetrain.errors import ProgramInvalid, TaskChanged, TaskInvalid
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.own_folder import OwnFolder
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.tasks.changes import is_outdated
@@ -46,6 +47,19 @@ def test_every_module_finds_the_named_files_and_not_those_of_the_current_folder(
     assert simulated(file, say=notes.append) == [STEP] * 2
     assert not [note for note in notes if "do not get" in note]
     assert not list(temporary.glob("edgetrain-*"))
+
+
+@pytest.mark.parametrize("on_path", ["app", "current"])
+def test_a_module_is_the_delivered_one_also_if_python_finds_another(tmp_path: Path, monkeypatch, on_path: str) -> None:
+    code = Code.of_file(trainer_in(tmp_path / "app"))
+    code.folder()
+    (tmp_path / "app/base/model.safetensors").write_text("changed since")
+    (tmp_path / "current/parts").mkdir(parents=True)
+    (tmp_path / "current/parts/sizes.py").write_text("size = lambda: 0")
+    monkeypatch.chdir(tmp_path / "current")
+    monkeypatch.syspath_prepend(tmp_path / on_path)
+    with anew(code) as module:
+        assert module.SCALE * module.size() == STEP
 
 
 def test_a_file_that_is_not_named_is_missed_by_name(tmp_path: Path) -> None:
