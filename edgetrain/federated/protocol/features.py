@@ -11,7 +11,6 @@ from edgetrain.contracts import (
     OptimizerName,
     RoundTerms,
     TaskSpec,
-    Ticket,
     UpdateFormatName,
 )
 
@@ -29,8 +28,6 @@ MASKS_2: Final = "masks_2"
 STRATEGY, CODE = "strategy_", "code_"
 #: The program is a task's own Python code.
 TRAINER: Final = "trainer"
-#: Its ticket has `files`.
-TRAINER_FILES: Final = "trainer_files"
 #: The trainer uses more than these fields of `TrainerSpec` and these parameters of `train`, which the first clients of trainers know.
 TRAINER_2: Final = "trainer_2"
 FIRST_OF_TRAINERS: Final = frozenset({"file", "code", "takes", "uses_sgd", "dtypes"})
@@ -46,7 +43,6 @@ FEATURES: Final = frozenset(
         *EARLIER_FEATURES,
         MASKS_2,
         TRAINER,
-        TRAINER_FILES,
         TRAINER_2,
         *ClientSettings.model_fields,
         *get_args(OptimizerName),
@@ -83,8 +79,6 @@ def required_features(terms: RoundTerms) -> tuple[str, ...]:
         choices |= {STRATEGY + client_side.name, *([] if client_side.code is None else [CODE + client_side.code])}
     if terms.trainer is not None:
         choices |= {TRAINER, CODE + terms.trainer}
-    if isinstance(terms, OpenRound | Ticket) and terms.files:
-        choices.add(TRAINER_FILES)
     if isinstance(terms, OpenRound):
         choices |= set(terms.program_features)
     return tuple(sorted({*(name for name, value in used.items() if value), *settings, *choices}))

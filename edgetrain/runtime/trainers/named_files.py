@@ -2,6 +2,7 @@
 
 import ast
 import glob
+import json
 import os
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path, PurePosixPath
@@ -80,7 +81,18 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
     return dict(sorted(found.items()))
 
 
-def left_out(folder: Path, sources: Mapping[str, bytes], sent: Collection[str]) -> list[str]:
+def remarks_on_files(folder: Path, sources: Mapping[str, bytes], named: Collection[str]) -> Iterator[str]:
+    """Yield a sentence if the code may read other files on clients than it does here, without failing."""
+    if names := _left_out(folder, sources, [*sources, *named]):
+        yield (
+            f"The code names {', '.join(names)} in its folder, which clients do not get. If they need that, and it is not data, list it: "
+            f"files = {json.dumps(names)}."
+        )
+    if named and not any(b"__file__" in source for source in sources.values()):
+        yield "Clients have the listed files in Path(__file__).parent, which the code does not use. They are not in the current folder."
+
+
+def _left_out(folder: Path, sources: Mapping[str, bytes], sent: Collection[str]) -> list[str]:
     """Return what the sources' strings name in their folder, but clients do not get. `load` runs only here, so it may read anything."""
     found = set()
     for path, source in sources.items():

@@ -1,6 +1,5 @@
 """Build a task's training program, or take it from the user's cache folder."""
 
-import json
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
@@ -14,7 +13,7 @@ from edgetrain.contracts.trainers import remark_on_statistics
 from edgetrain.detection.centres import detector_of
 from edgetrain.errors import ExtraMissing, ProgramInvalid, TaskInvalid, UsageError
 from edgetrain.federated import weights
-from edgetrain.runtime.trainers.named_files import left_out
+from edgetrain.runtime.trainers.named_files import remarks_on_files
 from edgetrain.support.installation import OF_TASKS, check_versions, install_command
 from edgetrain.support.user_cache import cache_folder
 from edgetrain.tasks.base import Task
@@ -51,17 +50,7 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
 def _program(task: Task, name: str, report: Progress, cache: Path | None) -> BuiltProgram:
     """Build the task's Keras model. Return its program from `cache`, if that still equals the model, or else a new one."""
     if isinstance(task, TrainerTask):
-        code = task.code
-        report(f"Clients get the code in {code.listing}. Its hash is {code.sha256}.")
-        if names := left_out(task.folder, code.files, [*code.files, *code.named]):
-            report(
-                f"The code names {', '.join(names)} in its folder, which clients do not get. If they need that, list it: "
-                f"files = {json.dumps(names)}."
-            )
-        built = trainer_program(task, INITIAL_SEED)
-        if task.statistics is None and (remark := remark_on_statistics(built.spec.statistics)):
-            report(remark)
-        return built
+        return _of_trainer(task, report)
     task = task.with_model(name)
     if cache is None:
         report("importing TensorFlow")
@@ -82,6 +71,17 @@ def _program(task: Task, name: str, report: Progress, cache: Path | None) -> Bui
         if built is None:
             built = _converted(model, report)
         return replace(built, key=key, ids=ids_of(model.model))
+
+
+def _of_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
+    code = task.code
+    report(f"Clients get the code in {code.listing}. Its hash is {code.sha256}.")
+    for note in remarks_on_files(task.folder, code.files, code.named):
+        report(note)
+    built = trainer_program(task, INITIAL_SEED)
+    if task.statistics is None and (remark := remark_on_statistics(built.spec.statistics)):
+        report(remark)
+    return built
 
 
 def _converted(model: "Prepared", report: Progress) -> BuiltProgram:

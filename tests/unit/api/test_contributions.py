@@ -19,7 +19,7 @@ from edgetrain.api.rounds.add_update import add_update
 from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.api.rounds.get_next_task import NEW_SECONDS, get_next_task
 from edgetrain.api.runs.list_tasks import list_tasks
-from edgetrain.contracts import ClientPrivacy, ClientSettings, CountedUpdate, Masks, Ticket
+from edgetrain.contracts import ClientPrivacy, ClientSettings, CountedUpdate, Masks, StoredFile, Ticket
 from edgetrain.contracts.tickets import RoundsTaken
 from edgetrain.errors import RequestRefused, TransientError
 from edgetrain.federated import weights
@@ -456,11 +456,10 @@ def test_only_a_device_that_allows_its_code_gets_a_trainers_round(cloud: Cloud) 
     assert cloud.ask("d-1", features=f"trainer,code_{code}").body.trainer == code
 
 
-def test_a_device_that_does_not_know_a_trainers_files_gets_no_ticket_with_them(cloud: Cloud) -> None:
+def test_a_ticket_has_the_files_that_a_trainer_names(cloud: Cloud) -> None:
     file = StoredFile(key=f"programs/toy/files/{'b' * 64}", sha256="b" * 64, size=7)
     cloud.open(trainer=(code := "a" * 64), files=(file,))
-    assert cloud.ask("d-1", features=f"trainer,code_{code}").headers["X-Waits-For"] == "upgrade"
-    (named,) = cloud.ask("d-1", features=f"trainer,trainer_files,code_{code}").body.files
+    (named,) = cloud.ask("d-1", features=f"trainer,code_{code}").body.files
     assert (named.sha256, named.size, file.key in named.url) == (file.sha256, 7, True)
 
 

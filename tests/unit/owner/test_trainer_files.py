@@ -11,7 +11,7 @@ from edgetrain.contracts import Ticket, program_hash
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import weights
-from edgetrain.federated.protocol.features import FEATURES, required_features
+from edgetrain.federated.protocol.features import program_features
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.site.courier import Courier
 from edgetrain.site.places import in_folders
@@ -131,7 +131,7 @@ def test_a_site_copies_a_file_again_before_it_could_expire_in_use(owner: Owner) 
 
 
 @pytest.mark.parametrize("owner", ["device"], indirect=True)
-def test_only_a_ticket_with_files_has_the_field_and_requires_the_feature(owner: Owner) -> None:
-    with_files, without = (owner.client.cloud.open_round(**owner.terms | given) for given in ({}, {"files": ()}))
-    assert set(required_features(with_files)) - set(required_features(without)) == {"trainer_files"} <= FEATURES
-    assert "files" not in without.model_dump()
+def test_earlier_clients_get_no_work_with_files_and_no_field_for_them(owner: Owner, tmp_path: Path) -> None:
+    specs = (built_from(file).spec for file in (tmp_path / "app/toy.py", trainer_in(tmp_path / "plain", "")))
+    assert list(map(program_features, specs)) == [("trainer_2",), ()]
+    assert "files" not in owner.client.cloud.open_round().model_dump()

@@ -17,6 +17,7 @@ from edgetrain.device.allowed_code import sha256_of_code
 from edgetrain.errors import ProgramInvalid, TaskChanged, TaskInvalid
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.modules import anew
+from edgetrain.runtime.trainers.named_files import remarks_on_files
 from edgetrain.runtime.trainers.own_folder import OwnFolder
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.tasks.changes import is_outdated
@@ -67,6 +68,23 @@ def test_a_file_that_is_not_named_is_missed_by_name(tmp_path: Path) -> None:
     with pytest.raises(TaskInvalid, match=r"toy.py, line 5: .*'\./config.json' \(.* lists in `files = "):
         simulated(trainer_in(tmp_path, 'files = ["base"]'), say=notes.append)
     assert [note for note in notes if note.endswith('list it: files = ["config.json"].')]
+
+
+@pytest.mark.parametrize(
+    ("source", "named", "remarks"),
+    [
+        ("open('config.json')", ["config.json"], ["not in the current folder"]),
+        ("Path(__file__).with_name('config.json').exists()", [], ['files = ["config.json"]']),
+        ("def load(): open('config.json')", [], []),
+        (f"'{'long' * 100}'", [], []),
+    ],
+)
+def test_code_that_would_miss_a_file_silently_gets_a_remark(
+    tmp_path: Path, source: str, named: list, remarks: list
+) -> None:
+    (tmp_path / "config.json").touch()
+    found = remarks_on_files(tmp_path, {"toy.py": source.encode()}, named)
+    assert all(words in remark for words, remark in zip(remarks, found, strict=True))
 
 
 @pytest.mark.parametrize(
