@@ -24,7 +24,7 @@ from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check
 from edgetrain.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.client_states import ClientStates
-from edgetrain.support.delivery import Delivery
+from edgetrain.support.delivery import NO_FILES, Delivery
 
 
 class Done(NamedTuple):
@@ -57,15 +57,18 @@ class Turns:
         self._store, self._read, self._load, self._deliver = store, read, load, deliver
         self._order = SecretOrder(store)
         self._program: tuple[object, Program] | None = None
+        self._delivery = NO_FILES
 
     def program_of(self, model: ModelOrder) -> Program:
         """Return an order's program, which is loaded again only if it has changed."""
         wanted = (model.program.sha256, model.spec.sha256, model.terms.trainer)
+        self._delivery = self._deliver(model)  # a kept program restores a file from the newest copy
         if self._program is None or self._program[0] != wanted:
             body, spec = self._read(model.program), parse_spec(self._read(model.spec))
             check_named(spec, model.terms)
             self._program = None  # so that two copies of a trainer's files are never on the disk
-            self._program = wanted, self._load(body, spec, self._deliver(model))
+            delivery = Delivery(lambda sha256: self._delivery.pieces(sha256), self._delivery.folder)
+            self._program = wanted, self._load(body, spec, delivery)
         return self._program[1]
 
     def state_of(self, order: SiteOrder, model: ModelOrder) -> StrategyStateFiles:

@@ -5,8 +5,9 @@ import subprocess
 import sys
 
 from edgetrain import keys
-from edgetrain.tasks.compiler import building, built_programs
+from edgetrain.tasks.compiler import built_programs
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
+from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
 
 HEAVY = ("ai_edge_litert", "keras", "sklearn", "tensorflow")
@@ -35,7 +36,7 @@ def test_the_trainers_parent_process_has_no_tensorflow():
 
 def test_a_build_from_the_cache_needs_no_tensorflow(tmp_path):
     task = get_task("digits")
-    spec = building.task_spec(task, "cnn", ())
+    spec = task_spec(task, "cnn", ())
     files = {keys.PROGRAM_FILE: b"p", keys.WEIGHTS_FILE: b"w", keys.SPEC_FILE: spec.model_dump_json().encode()}
     built = BuiltProgram(task.name, "cnn", built_programs.program_id_of(files), spec, files)
     built_programs.write_entry(tmp_path / task.name / built_programs.entry_key(task, "cnn"), built)

@@ -11,6 +11,7 @@ from edgetrain.errors import LayerNotSupported
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, program_id_of, task_sha256
+from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.starter import OwnTask
 
 LABELS = ("low", "middle", "high")
@@ -32,7 +33,7 @@ def replace_builds(monkeypatch: pytest.MonkeyPatch) -> list[str]:
             raise LayerNotSupported("layer 'dropout' (Dropout): it has no lowering")
         name = building.chosen_model(of, model)
         models.append(name)
-        spec = building.task_spec(of.with_model(name), name, ())
+        spec = task_spec(of.with_model(name), name, ())
         files = {
             keys.PROGRAM_FILE: f"{name} of {task_sha256(of)}".encode(),
             keys.WEIGHTS_FILE: b"weights",

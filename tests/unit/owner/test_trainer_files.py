@@ -28,11 +28,12 @@ DAY = 86_400
 
 @dataclass
 class Owner:
-    """A device, or a site on a server. Each turn is that of a new process."""
+    """A device, or a site on a server. Each turn is that of a new process, unless there is a `worker`."""
 
     client: Client
     is_site: bool
     days: int = 0
+    worker: Worker | None = None
 
     def offer(self, file: Path) -> None:
         built, cloud = built_from(file), self.client.cloud
@@ -65,7 +66,8 @@ class Owner:
         store, api, clock = FolderStore(folder / "site"), OnServer(self.client), lambda: 1.8e9 + self.days * DAY
         courier = Courier(store, self.client.cloud, clock)
         courier._call = lambda _, call: call(api)
-        work_once(store, courier, Worker(store, in_folders(folder), clock, load=load_program), policy)
+        self.last = self.worker or Worker(store, in_folders(folder), clock, load=load_program)
+        work_once(store, courier, self.last, policy)
 
 
 @pytest.fixture(params=["device", "site"])
@@ -73,6 +75,12 @@ def owner(request: pytest.FixtureRequest, tmp_path: Path) -> Owner:
     made = Owner(Client(tmp_path), request.param == "site")
     made.offer(trainer_in(tmp_path / "app"))
     return made
+
+
+def changing_trainer(folder: Path) -> Path:
+    file = trainer_in(folder / "changing")
+    file.write_text(file.read_text().replace("    return", '    (HERE / "config.json").write_text("1")\n    return'))
+    return file
 
 
 def test_each_content_is_downloaded_once(owner: Owner, tmp_path: Path) -> None:
@@ -86,9 +94,7 @@ def test_each_content_is_downloaded_once(owner: Owner, tmp_path: Path) -> None:
 
 
 def test_code_that_changes_a_file_changes_only_its_own_copy(owner: Owner, tmp_path: Path) -> None:
-    file = trainer_in(tmp_path / "changing")
-    file.write_text(file.read_text().replace("    return", '    (HERE / "config.json").write_text("1")\n    return'))
-    owner.offer(file)
+    owner.offer(changing_trainer(tmp_path))
     assert [owner.turn(1), owner.turn(2), owner.downloads("config.json")] == [STEP, STEP, 1]
 
 
@@ -128,6 +134,15 @@ def test_a_site_copies_a_file_again_before_it_could_expire_in_use(owner: Owner) 
         assert owner.turn(number) == STEP
         counts.append(owner.downloads("config.json"))
     assert counts == [1, 1, 2]
+
+
+@pytest.mark.parametrize("owner", ["site"], indirect=True)
+def test_a_server_that_outlives_its_copy_restores_a_file_from_the_new_one(owner: Owner, tmp_path: Path) -> None:
+    owner.offer(changing_trainer(tmp_path))
+    owner.turn(1)
+    owner.copies("config.json")[0].unlink()
+    owner.worker, owner.days = owner.last, limits.SITE_WORK_DAYS + 1
+    assert owner.turn(2) == STEP
 
 
 @pytest.mark.parametrize("owner", ["device"], indirect=True)

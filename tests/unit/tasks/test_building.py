@@ -24,6 +24,7 @@ from edgetrain.tasks.compiler import building, built_programs, exporting, templa
 from edgetrain.tasks.compiler.building import BuiltProgram, build_program, default_cache, load_or_build
 from edgetrain.tasks.compiler.checking import check_program
 from edgetrain.tasks.compiler.reference import Reference
+from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.starter import OwnTask
 from edgetrain.tasks.registry import get_task
 from tests.unit.tasks.test_centres import detector
@@ -34,7 +35,7 @@ DIGITS = get_task("digits")
 def made_up(task, model=None, *, progress=None):
     """Return a fake build."""
     name = model or "cnn"
-    spec = building.task_spec(task, name, ())
+    spec = task_spec(task, name, ())
     files = {
         keys.PROGRAM_FILE: name.encode(),
         keys.WEIGHTS_FILE: b"weights",

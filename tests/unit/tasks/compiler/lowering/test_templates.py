@@ -13,8 +13,9 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import frozen_with
 from edgetrain.runtime import signatures
 from edgetrain.runtime.detector import Detector
-from edgetrain.tasks.compiler import building, exporting, templates, variables
+from edgetrain.tasks.compiler import exporting, templates, variables
 from edgetrain.tasks.compiler.freezing import freeze
+from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
 from tests.unit.tasks.networks import BATCH, NETWORKS, exported, interpreter
 from tests.unit.tasks.test_centres import detector
@@ -98,7 +99,7 @@ def centrenet():
     model = exporting.seeded(task.models()["centrenet"], 3)
     answer = model.get_layer("answer")
     answer.bias.assign(np.random.default_rng(1).normal(0, 1, answer.bias.shape))
-    return model, building.task_spec(task, "centrenet", variables.weight_specs(model))
+    return model, task_spec(task, "centrenet", variables.weight_specs(model))
 
 
 def test_the_detector_equals_one_that_tensorflow_froze(tmp_path):
