@@ -18,6 +18,7 @@ from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.sites.owner import new_site, open_site
 from tests.deployed_devices import enrolled_device
 from tests.session_cloud import PROJECT, Cloud
+from tests.unit.fakes.reading import MEAN
 
 pytestmark = pytest.mark.slow
 
@@ -118,3 +119,41 @@ def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, trainer: Path, 
         server.wait()
     assert result.history["accuracy"][-1] > 0.85
     check(cloud, result.run.run_id, dict(result.weights))
+
+
+def test_a_sites_job_and_a_server_read_their_own_files_with_masks(cloud: Cloud, tmp_path: Path) -> None:
+    operator, account = Deployment(lambda: cloud.connection, SILENT), "131334345758"
+    (trainer := tmp_path / "mean.py").write_text(MEAN)
+    s3 = start_account(cloud.data_dir, account, region="us-east-1").client("s3")
+    s3.create_bucket(Bucket="ward-reading")
+    for split, values in {"train": [1] * 60, "test": [2] * 10}.items():
+        for number, value in enumerate(values):
+            s3.put_object(Bucket="ward-reading", Key=f"d/{split}/{number}.txt", Body=str(value).encode())
+    (tmp_path / "d").mkdir()
+    for number in range(100):  # some of them are held out by their number
+        (tmp_path / "d" / f"{number}.txt").write_text("4")
+    sites = {
+        "reading-job": (account, "s3://ward-reading/d/", 'instance_type = "ml.m5.large"\n'),
+        "reading-server": (None, tmp_path / "d", ""),
+    }
+    for name, (own, data, settings) in sites.items():
+        file = tmp_path / name / "site.toml"
+        new_site(operator.sites.invite(name, task=trainer, account=own, server=not own), data, file, progress=False)
+        file.write_text(settings + file.read_text().replace("# trainers", "trainers"))
+        site = open_site(file, data_dir=cloud.data_dir, progress=False)
+        if own:
+            site.deploy()
+        site.join()
+    (checked,) = site.check(code=trainer).tasks
+    server = subprocess.Popen([*EDGETRAIN, "site", "serve"], cwd=file.parent)
+    try:
+        result = operator.federate(trainer, rounds=1, sites=list(sites), secure_aggregation=True).wait()
+    finally:
+        server.kill()
+        server.wait()
+    subprocess.run([*EDGETRAIN, "verify", result.run.run_id, "--data-dir", cloud.data_dir], check=True)
+    mean, tested = (60 + 4 * checked.examples) / (60 + checked.examples), checked.test_examples
+    assert checked.examples + tested == 100
+    assert result.weights["mean"] == pytest.approx(mean, rel=1e-5)
+    loss = (10 * (2 - mean) ** 2 + tested * (4 - mean) ** 2) / (10 + tested)
+    assert result.history["loss"][-1] == pytest.approx(loss, rel=1e-4)
