@@ -7,7 +7,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.datasets.sources import ClientPart, checked_examples
-from edgetrain.datasets.train_test_split import HoldOut, contents_of
+from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
 from edgetrain.text.option_words import option
@@ -41,7 +41,7 @@ def parts_of(
     """
     x, y = checked_examples(task, where, *examples[:2])
     weights = None if examples[2] is None else checked_weights(task, where, examples[2], len(y))
-    tested = hold_out.among(client, len(y), contents_of(x, persons))
+    tested = hold_out.of(client, x, persons)
     if tested.any() and not hold_out.last and persons is None and _overlap(x.reshape(len(x), -1)):
         remarks.name(OVERLAP.format(option("test_last")), client)
     yield ClientPart(

@@ -6,7 +6,7 @@ from typing import Final
 
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, Split
-from edgetrain.datasets.train_test_split import HoldOut, contents_of, own_test_set
+from edgetrain.datasets.train_test_split import HoldOut, own_test_set
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.runtime.own_data import OwnData, Reader
 from edgetrain.runtime.programs import SelfTrainingProgram
@@ -56,7 +56,7 @@ def read_own(
         if has_share:
             raise UsageError(f"{option('test_share')} cannot be used, because {why}: leave it out, and {FOR_METRICS}")
         return replace(examples, notes=(*notes, f"Nothing is measured, because {why}: {FOR_METRICS}"))
-    held = hold_out.among(reader.name, len(training), contents_of(training))
+    held = hold_out.of(reader.name, training)
     return examples.divided(held) if held.any() and not held.all() else examples
 
 

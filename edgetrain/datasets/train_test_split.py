@@ -3,7 +3,7 @@
 import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -14,6 +14,8 @@ from edgetrain.text.option_words import option
 
 #: Largest fraction of a client's examples that `HoldOut.together` may use.
 MOST_OF_A_CLIENT: Final = 0.2
+#: 2**64 divided by the golden ratio. Its multiples spread evenly, also those of every second or tenth number (Fibonacci hashing).
+GOLDEN: Final = np.uint64(0x9E3779B97F4A7C15)
 
 
 def own_test_set() -> UsageError:
@@ -55,6 +57,16 @@ class HoldOut:
         """Return which of `count` examples with these `contents` are test examples. Here only their positions matter."""
         return self.rows(client, count)
 
+    def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
+        """Return which of `count` examples are test examples, if nothing but their numbers is known."""
+        return self.rows(client, count)
+
+    def of(self, client: str, x: Inputs, persons: npt.NDArray[np.int64] | None = None) -> npt.NDArray[np.bool_]:
+        """Return which of these examples are test examples."""
+        if isinstance(x, OwnData):
+            return self.by_number(client, len(x))
+        return self.among(client, len(x), contents_of(x, persons))
+
     def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
         """Return the places of a `share` of the remaining examples, but not all. Earlier clients had `before` such examples."""
         due = round(share * (before + count)) - round(share * before)
@@ -73,13 +85,17 @@ class StableHoldOut(HoldOut):
         draws = (int.from_bytes(hashlib.sha256(seed + one).digest()[:8]) for one in contents)
         return np.array([draw < self.share * 2**64 for draw in draws], np.bool_)
 
+    def by_number(self, client: str, count: int) -> npt.NDArray[np.bool_]:
+        """Return which examples are test examples: the share to within a few, and the same ones if more are added at the end."""
+        if self.last:
+            return self.rows(client, count)
+        return (np.arange(1, count + 1, dtype=np.uint64) + np.uint64(self.seed)) * GOLDEN < self.share * 2.0**64
+
     def for_validation(self, client: str, count: int, contents: Iterable[bytes], share: float, before: int) -> set[int]:  # noqa: ARG002
         """Return the places of about a `share` of the remaining examples."""
         return set(np.flatnonzero(StableHoldOut(share, self.seed + 1).among(client, count, contents)).tolist())
 
 
-def contents_of(x: Inputs, persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
-    """Yield what decides each example's set: its person if that is known, or else its input, or the number of a trainer's own item."""
-    if isinstance(x, OwnData):
-        return (number.to_bytes(8) for number in range(len(x)))
+def contents_of(x: npt.NDArray[Any], persons: npt.NDArray[np.int64] | None = None) -> Iterable[bytes]:
+    """Yield what decides each example's set: its person if that is known, or else its input."""
     return (one.tobytes() for one in (x if persons is None else persons))

@@ -11,7 +11,7 @@ from edgetrain.datasets.images.class_layout import layout_of
 from edgetrain.datasets.one_client import ClientExamples, for_the_owner
 from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.splits import Split
-from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, contents_of, own_test_set
+from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, own_test_set
 from edgetrain.device.memory import usable_memory
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.owner.data import as_setting, examples_in, folder_of, read_by_trainer
@@ -110,7 +110,7 @@ class DataFolder:
             self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
             return read
         hold_out = StableHoldOut(self._settings.test_share, last=self._settings.test_last)
-        held = hold_out.among(OWNER, len(read.x), contents_of(read.x, read.persons))
+        held = hold_out.of(OWNER, read.x, read.persons)
         if not held.all() and (divided := read.divided(held)).test_people >= least_tests:
             return divided
         why = (

@@ -36,7 +36,7 @@ def show_check(checked: "SiteCheckDocument") -> None:
             for line in _words_of(task.columns):
                 console.result(f"  - {line}")
         if task.program is not None:
-            console.note(f"The data were read for program {task.program}.")
+            console.note(f"The {'check is' if task.examples is None else 'data were read'} for program {task.program}.")
         for note in task.notes:
             console.note(f"{note.removesuffix('.')}.")
 

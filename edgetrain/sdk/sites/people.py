@@ -14,7 +14,7 @@ from edgetrain.datasets.tabular.source import TableSource
 from edgetrain.datasets.train_test_split import contents_of
 from edgetrain.owner.data import as_setting, folder_of
 from edgetrain.owner.drawing import least_batch
-from edgetrain.runtime.own_data import OwnData
+from edgetrain.runtime.own_data import OwnData, as_array
 from edgetrain.site import identifiers
 from edgetrain.tables.cells import distinct, text_of
 from edgetrain.tables.labels import USUAL
@@ -78,7 +78,7 @@ def _about_own_items(examples: ClientExamples | None, epsilon: float | None) -> 
 
 def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:
     count = len(examples.x) + len(examples.test_x)
-    different = len({hash(one) for x in (examples.x, examples.test_x) for one in contents_of(x)})
+    different = len({hash(one) for x in (examples.x, examples.test_x) for one in contents_of(as_array(x))})
     if 2 * different <= count and len(examples.test_x):
         yield (
             f"The {count:,} examples have only {different:,} different inputs, and equal ones are all trained on or all held out. "

@@ -89,6 +89,16 @@ def test_a_dataset_is_touched_only_by_the_trainer(tmp_path: Path, monkeypatch: p
     )
 
 
+@pytest.mark.parametrize("count", [20, 50, 80, 1000])
+def test_the_share_is_held_out_of_few_items_and_of_classes_that_take_turns(count: int) -> None:
+    held = StableHoldOut(0.2).by_number("north", count)
+    assert np.flatnonzero(held)[:3].tolist() == [1, 4, 9], (
+        "other numbers would test on what earlier runs have trained on"
+    )
+    for classes in (1, 2, 5):
+        assert all(abs(held[first::classes].sum() - 0.2 * count / classes) <= 2 for first in range(classes))
+
+
 def test_more_items_leave_the_held_out_ones_as_they_are(tmp_path: Path) -> None:
     few, many = (
         given(tmp_path, read(tmp_path, f"read = lambda folder: list(range({count}))").test_x) for count in (40, 80)

@@ -27,7 +27,7 @@ from tests.unit.fakes.programs import SPEC
 from tests.unit.fakes.reading import built_reader, numbers_in
 from tests.unit.owner.owners import OnServer, WithOptions, WithPolicy
 
-HELD = StableHoldOut(0.2).among("", 60, (number.to_bytes(8) for number in range(60)))
+HELD = StableHoldOut(0.2).by_number("", 60)
 SCALED = """name, unscaled = "toy", train
 train = lambda weights, data, batches: {"mean": unscaled(weights, data, batches)["mean"] / 100}
 """

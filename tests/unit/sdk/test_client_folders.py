@@ -41,8 +41,7 @@ def simulate(root: Path, more: str = "", **options) -> edgetrain.Result:
 def split(share: float = 0.2) -> tuple[np.ndarray, np.ndarray]:
     """Return all clients' numbers for training and for testing, as sites would divide them."""
     values = np.concatenate([*map(list, NUMBERS.values())]) / 100
-    items = [number.to_bytes(8) for numbers in NUMBERS.values() for number in range(len(numbers))]
-    held = StableHoldOut(share).among("any", len(items), items)
+    held = np.concatenate([StableHoldOut(share).by_number("any", len(numbers)) for numbers in NUMBERS.values()])
     return values[~held], values[held]
 
 
