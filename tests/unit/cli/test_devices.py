@@ -42,7 +42,7 @@ def cloud(federation, monkeypatch, tmp_path) -> OpenDeployment:
     )
     monkeypatch.setattr(http, "UrllibHttp", lambda: made)
     monkeypatch.setattr(starting, "load_tested", load)
-    monkeypatch.setattr(starting, "load_program", lambda _body, spec: ToyProgram(spec))
+    monkeypatch.setattr(starting, "load_program", lambda _body, spec, *_: ToyProgram(spec))
     monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path / "device"))
     made.now = time.time()
     return made
