@@ -43,6 +43,8 @@ def check_memory(memory: FunctionMemory, run_input: RunInput, spec: TaskSpec, cl
     else:
         larger = " ".join(f"-c {setting}={_with_room(needed)}" for setting, _, needed, _ in lacking)
         remedy = f"use a smaller model, or deploy with {larger} (docs/runs.md#large-models)"
+    if spec.trainer is not None:
+        remedy += "; weights that the trainer's file names in `frozen` do not count"
     raise InvalidRunInput(f"the model of task {spec.task!r} has {spec.parameters:,} parameters: {reasons}: {remedy}")
 
 

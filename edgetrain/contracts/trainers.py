@@ -40,6 +40,13 @@ class TrainerFile(Contract):
     size: int = Field(ge=0)
 
 
+class FrozenPart(Contract):
+    """A trainer's frozen weights: their safetensors `file`, and their `positions` among all that `initial_weights` returns."""
+
+    file: TrainerFile
+    positions: dict[str, int]
+
+
 class TrainerSpec(Contract):
     """A trainer's code, by the name of its main `file` and the hash that owners allow.
 
@@ -58,6 +65,8 @@ class TrainerSpec(Contract):
     #: Whether its `predict` returns answers, from which the usual metrics are computed. Then `evaluate` is optional.
     predicts: bool = Field(default=False, exclude_if=lambda predicts: not predicts)
     reads: bool = Field(default=False, exclude_if=lambda reads: not reads)
+    #: Delivered as `files` are. Only the program's hash covers it, because the code has to run to make it.
+    frozen: FrozenPart | None = Field(default=None, exclude_if=lambda frozen: frozen is None)
 
     @property
     def has_own_order(self) -> bool:
@@ -68,6 +77,8 @@ class TrainerSpec(Contract):
 def contents_of(trainer: TrainerSpec | None) -> dict[str, TrainerFile]:
     """Return each content that is delivered with a program once, by one of its names."""
     names = {} if trainer is None else {file: name for name, file in trainer.files.items()}
+    if trainer is not None and trainer.frozen is not None:
+        names.setdefault(trainer.frozen.file, "the file of the frozen weights")
     return {name: file for file, name in names.items()}
 
 

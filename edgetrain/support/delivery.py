@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
+from edgetrain import limits
 from edgetrain.errors import ProgramInvalid
 
 
@@ -14,6 +15,11 @@ class Delivery:
 
     pieces: Callable[[str], Iterable[bytes]]
     folder: Path | None = None
+
+    def including(self, sha256: str, body: bytes) -> "Delivery":
+        """Return a delivery that also has this content."""
+        parts = [body[start : start + limits.PART_BYTES] for start in range(0, len(body), limits.PART_BYTES)]
+        return Delivery(lambda wanted: parts if wanted == sha256 else self.pieces(wanted), self.folder)
 
 
 def undelivered(sha256: str) -> NoReturn:

@@ -66,7 +66,9 @@ def show(
     chosen = chosen.with_model(chosen_model(chosen, model))
     chosen, spec = described(chosen, model)
     if spec is not None and spec.trainer is not None:
-        document = describe(chosen).model_copy(update={"engine": "trainer", "sent": spec.parameters})
+        document = describe(chosen).model_copy(
+            update={"engine": "trainer", "sent": spec.parameters, "frozen": spec.constants or None}
+        )
     else:
         document = describe(chosen).model_copy(update={"engine": spec and engine_of(spec)})
     if as_json:

@@ -26,12 +26,18 @@ def array_of(value: Any) -> Array:
     return array.astype(np.float32) if array.dtype.name == "bfloat16" else array
 
 
+def by_name(returned: Any) -> Any:
+    """Return the parameters and buffers of a module of PyTorch by their names, and anything else as it is."""
+    return returned.state_dict(keep_vars=True) if hasattr(returned, "named_parameters") else returned
+
+
 def named_arrays(what: str, returned: Any) -> dict[str, Array]:
-    """Return the arrays of a dict that the function `what` has returned.
+    """Return the arrays of a dict or a module that the function `what` has returned.
 
     Raises:
         Misused: it is not a dict of arrays with real numbers, or float32 cannot hold its whole numbers.
     """
+    returned = by_name(returned)
     if not isinstance(returned, Mapping) or not returned:
         shown = "no weights" if isinstance(returned, Mapping) else type(returned).__name__
         raise Misused(f"{what} returns {shown}: expected a dict of arrays by name, such as a state_dict")

@@ -82,7 +82,10 @@ class Batches:
 class Correct:
     """The parameter `correct`: adds `constant + mu (w - anchor)` to the gradients of a step, for strategies that need it."""
 
-    def __init__(self, base: Mapping[str, Float32], mu: float, correction: Correction | None) -> None:
+    def __init__(
+        self, base: Mapping[str, Float32], mu: float, correction: Correction | None, frozen: Collection[str] = ()
+    ) -> None:
+        self._frozen = frozen
         self._constant = (correction.constant if correction else None) or {}
         self._anchor = {**base, **((correction.anchor if correction else None) or {})}
         self._mu = mu
@@ -97,7 +100,7 @@ class Correct:
         self.calls += 1
         named = self._named(weights)
         if gradients is not None:
-            for name in gradients:
+            for name in [name for name in gradients if name not in self._frozen]:
                 self._check(name, named)
                 if name in self._constant:
                     gradients[name] = gradients[name] + self._constant[name]
@@ -107,7 +110,7 @@ class Correct:
         for name, parameter in named.items():
             if not hasattr(parameter, "requires_grad"):
                 raise Misused(f"correct gets {name} without a gradient: expected correct(weights, gradients)")
-            if parameter.requires_grad:
+            if parameter.requires_grad and name not in self._frozen:
                 self._check(name, named)
                 if self._constant or self._mu:
                     self._add_to(name, parameter)

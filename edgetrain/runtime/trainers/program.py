@@ -25,6 +25,7 @@ from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.dp_sgd import DpSgd, call_train, check_declared
+from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
@@ -51,6 +52,7 @@ class TrainerProgram:
     def __init__(self, body: bytes, spec: TaskSpec, trainer: TrainerSpec, delivery: Delivery) -> None:
         code = self._code = Code.of_program(body, trainer, delivery)
         code.folder()  # here, because a failed delivery is not the code's fault
+        self._frozen = FrozenWeights.delivered(trainer, delivery)
         self.spec, self._trainer, self._files = spec, trainer, (code.main, *code.files)
         # This also imports the packages, which may draw random numbers, before the first call.
         with self._module(ProgramInvalid) as module, blamed("its import", None, self._files, ProgramInvalid):
@@ -101,7 +103,7 @@ class TrainerProgram:
         batches = Batches(len(x), settings, rng, lambda: deadline is not None and clock() >= deadline)
         # A function that takes the setting adds FedProx's term itself.
         mu = 0.0 if "proximal_mu" in takes else settings.proximal_mu
-        correct = Correct(base, mu, correction)
+        correct = Correct(base, mu, correction, self._frozen.arrays)
         offered = {
             **plain_values(settings),
             "batches": batches,
@@ -114,9 +116,11 @@ class TrainerProgram:
             offered[SAMPLE_WEIGHT] = np.array(
                 y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones((len(x), *self.spec.steps)), np.float32
             )
+        given = dict(arguments[0])  # the code may remove entries
         with self._calling("train", arguments, TrainingFailed, seed) as train:
             returned, declared = call_train(lambda: train(**{name: offered[name] for name in takes}), settings)
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
+            trained = self._frozen.removed(trained, given)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
             notes = () if batches.stopped else check_declared(declared, settings, takes)
@@ -185,6 +189,7 @@ class TrainerProgram:
         if {name: array.shape for name, array in weights.items()} != {one.name: one.shape for one in spec.weights}:
             raise DataInvalid(f"the weights are {sorted(weights)[:20]}: expected the names and shapes of task.json")
         given = as_given({one.name: weights[one.name] for one in spec.weights}, self._trainer.dtypes)
+        given = self._frozen.joined(given)
         if self._trainer.reads:
             if not isinstance(x, OwnData) or not len(x):
                 raise DataInvalid(f"task {spec.task!r} reads its own data: expected examples from the trainer's read")

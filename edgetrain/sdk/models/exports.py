@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -23,9 +23,12 @@ from edgetrain.runtime.trainers.arrays import Array, Float32, as_given
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.definitions import EXPORT, has_export, model_change
+from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.sdk.models.registry import checked_files
 from edgetrain.sdk.whole_files import replace_file
 from edgetrain.stores.base import parse_record
+from edgetrain.stores.trainer_files import delivery_from
+from edgetrain.support.delivery import Delivery
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import is_file
 from edgetrain.tasks.files.trainer_file import TrainerTask, code_of
@@ -58,10 +61,17 @@ class Exporter:
     trainer: TrainerSpec
     task: Callable[[], Task]
     note: Callable[[str], None]
+    delivery: Delivery
+
+    @cached_property
+    def frozen(self) -> FrozenWeights:
+        """The version's frozen weights, which are fetched on first use."""
+        return FrozenWeights.delivered(self.trainer, self.delivery)
 
     def state_dict(self, weights: Weights) -> dict[str, Array]:
         """Return copies of all weights, as the trainer's functions get them."""
-        return as_given({tensor.name: weights[tensor.name] for tensor in self.spec.weights}, self.trainer.dtypes)
+        trained = {tensor.name: weights[tensor.name] for tensor in self.spec.weights}
+        return self.frozen.joined(as_given(trained, self.trainer.dtypes))
 
     def export(self, weights: Weights, folder: Path) -> None:
         """Let the trainer's `export` write into an empty folder.
@@ -119,7 +129,7 @@ def exporter_of(session: "Session", manifest: Manifest, typed: str) -> Exporter 
     if (trainer := spec.trainer) is None:
         return None
     task = cache(lambda: _own_task(session, typed, trainer, files[keys.TRAINER_FILE]))
-    return Exporter(spec, trainer, task, session.reporter.note)
+    return Exporter(spec, trainer, task, session.reporter.note, delivery_from(session.federation.models, spec.task))
 
 
 def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: bytes) -> Task:

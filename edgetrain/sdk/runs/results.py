@@ -37,7 +37,6 @@ class Result:
 
     Attributes:
         run: Everything that `edgetrain runs show --json` prints: the input, each round with its updates, and the published model.
-        weights: The final model's weights by name.
     """
 
     def __init__(
@@ -53,7 +52,7 @@ class Result:
         exporter: "Exporter | None" = None,
     ) -> None:
         self._detector, self._exporter = detector, exporter
-        self.run, self.weights, self._own_models = run, weights, own_models
+        self.run, self._trained, self._own_models = run, weights, own_models
         self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
 
     def __repr__(self) -> str:
@@ -62,6 +61,11 @@ class Result:
             last, self.client_means
         )
         return f"<Result of {self.run.run_id} after {len(self.run.rounds)} rounds: {metrics}>"
+
+    @cached_property
+    def weights(self) -> Mapping[str, npt.NDArray[Any]]:
+        """The final model's weights by name. Those of a trainer include its frozen ones."""
+        return self._trained if self._exporter is None else self._exporter.frozen.joined(self._trained)
 
     @property
     def history(self) -> dict[str, npt.NDArray[np.float64]]:
@@ -108,8 +112,9 @@ class Result:
         from edgetrain.federated.templates import refrozen
 
         own = copy(self)
-        own.weights = self._own_models().weights(str(client), self._spec, self._shared)
-        own._frozen = None if self._frozen is None else refrozen(self._frozen, self._spec, own.weights)
+        vars(own).pop("weights", None)
+        own._trained = self._own_models().weights(str(client), self._spec, self._shared)
+        own._frozen = None if self._frozen is None else refrozen(self._frozen, self._spec, own._trained)
         return own
 
     def keras_model(self, model: Any = None) -> "keras.Model":
@@ -139,7 +144,7 @@ class Result:
         Raises:
             UsageError: The task has a Keras model.
         """
-        return self._of_trainer().state_dict(self.weights)
+        return self._of_trainer().state_dict(self._trained)
 
     def export(self, folder: str | Path) -> None:
         """Write a trainer's `state_dict.safetensors` into a folder, and let its `export` write the subfolder `export`.
@@ -148,7 +153,7 @@ class Result:
             UsageError: The task has a Keras model.
             TaskInvalid: Its `export` fails.
         """
-        self._of_trainer().save(self.weights, from_home(folder))
+        self._of_trainer().save(self._trained, from_home(folder))
 
     def _of_trainer(self) -> "Exporter":
         if self._exporter is None:

@@ -179,7 +179,11 @@ def simulate(
         own = own_models(federation, run_id, len(document.rounds))
         if kept is None and own.settings.is_personal:
             own = replace(own, data=KeptStates(place / "data"))
-        exporter = None if spec.trainer is None else Exporter(spec, spec.trainer, lambda: chosen, reporter.note)
+        exporter = (
+            None
+            if spec.trainer is None
+            else Exporter(spec, spec.trainer, lambda: chosen, reporter.note, built.delivery)
+        )
         result = Result(document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector, exporter)
     note_verdict(reporter, result.verdict)
     if kept is not None:

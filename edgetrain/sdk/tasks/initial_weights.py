@@ -31,11 +31,7 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
     if federation.models.find(key) is not None:
         return
     fitted = task_in_use(federation, task()).with_model(spec.model)
-    drawn = (
-        as_float32(fitted.initial_weights(seed))
-        if isinstance(fitted, TrainerTask)
-        else _of_keras(fitted, spec.model, seed)
-    )
+    drawn = _of_trainer(fitted, seed) if isinstance(fitted, TrainerTask) else _of_keras(fitted, spec.model, seed)
     if tuple(TensorSpec(name=weight, shape=array.shape) for weight, array in drawn.items()) != spec.weights:
         raise TaskChanged(f"the model of task {name!r} has changed since its program was built: import the task again")
     body = weights.encode(drawn)
@@ -49,6 +45,12 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
             "as in edgetrain.simulate(build_model, initial_seed=1, ...)"
         )
     federation.models.put_once(key, body)
+
+
+def _of_trainer(task: TrainerTask, seed: int) -> Mapping[str, Float32]:
+    """Return the weights that travel. The frozen ones are the program's with every seed."""
+    whole, frozen = task.initial_weights(seed)
+    return as_float32({name: array for name, array in whole.items() if name not in frozen})
 
 
 def _of_keras(task: Task, model: str, seed: int) -> Mapping[str, Float32]:

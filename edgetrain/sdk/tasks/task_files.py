@@ -40,6 +40,11 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
             "This run will have no metrics, because it asks no client for them, and no function runs a trainer's evaluate: "
             "download the weights, and call it yourself."
         )
+    if wanted.parsed.privacy is not None and has_trainer(federation.models, run_input["task"]):
+        note(
+            "All weights get noise, also those that train never changes, unless the trainer's file names them in `frozen`. Only "
+            "clients see which these are: a simulation with --epsilon names them."
+        )
     if task is not None and not needs_no_data:
         update_program(federation, task, typed, note)
     elif task is None:

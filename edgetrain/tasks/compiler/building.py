@@ -79,6 +79,11 @@ def _of_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
     for note in remarks_on_files(task.folder, code.files, code.named):
         report(note)
     built = trainer_program(task, INITIAL_SEED)
+    if built.spec.constants:
+        report(
+            f"{built.spec.constants:,} parameters are frozen, and each client gets them once. An update has the other "
+            f"{built.spec.parameters:,}."
+        )
     if task.statistics is None and (remark := remark_on_statistics(built.spec.statistics)):
         report(remark)
     return built

@@ -2,12 +2,13 @@
 
 import numpy as np
 
-from edgetrain import keys
+from edgetrain import keys, limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import TaskInvalid
 from edgetrain.federated import weights
 from edgetrain.runtime.trainers.arrays import as_float32, is_statistic
+from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.runtime.trainers.nameless import likely_statistics
 from edgetrain.tasks.compiler.built_programs import BuiltProgram, program_id_of
 from edgetrain.tasks.compiler.specs import task_spec
@@ -20,19 +21,25 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
     Raises:
         TaskInvalid: `initial_weights` fails, or its weights cannot be trained.
     """
-    given = task.initial_weights(seed)
+    whole, frozen = task.initial_weights(seed)
+    given = {name: array for name, array in whole.items() if name not in frozen}
     first, file = as_float32(given), task.code.main
+    if not given:
+        raise TaskInvalid(f"{file}: all weights are frozen: expected some to learn")
     for name, array in first.items():
         if not array.size or not np.isfinite(array).all():
             what = "NaN, or a number beyond float32" if array.size else "no numbers"
-            raise TaskInvalid(f"{file}: initial_weights returns {name} with {what}: leave it out")
-    named = likely_statistics(given) if task.statistics is None else task.statistics
-    if unknown := [name for name in named if name not in given]:
+            raise TaskInvalid(
+                f"{file}: initial_weights returns {name} with {what}: leave it out, or name it in `frozen`"
+            )
+    named = likely_statistics(whole) if task.statistics is None else task.statistics
+    if unknown := [name for name in named if name not in whole]:
         raise TaskInvalid(f"{file}: statistics has {unknown[0]!r}: expected names of initial_weights")
     statistics = tuple(name for name, array in given.items() if name in named or is_statistic(name, array))
     if len(statistics) == len(given):
         raise TaskInvalid(f"{file}: initial_weights returns only whole numbers or statistics: expected floats to learn")
     dtypes = {name: array.dtype.name for name, array in given.items() if array.dtype != np.float32}
+    part, delivery = FrozenWeights.among(whole, frozen).packed(task.code.delivery)
     trainer = TrainerSpec(
         file=file,
         code=task.code.sha256,
@@ -41,13 +48,27 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         uses_sgd=task.uses_sgd,
         dtypes=dtypes,
         predicts=task.predicts,
+        frozen=part,
         reads=task.reads_own_data,
     )
     tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items())
-    spec = task_spec(task, TRAINER, tensors, trainer=trainer).model_copy(update={"statistics": statistics})
+    _check_header(file, tensors)
+    found = {"statistics": statistics, "constants": sum(whole[name].size for name in frozen)}
+    spec = task_spec(task, TRAINER, tensors, trainer=trainer).model_copy(update=found)
     files = {
         keys.TRAINER_FILE: task.code.archive(),
         keys.WEIGHTS_FILE: weights.encode(first),
         keys.SPEC_FILE: (spec.model_dump_json(indent=2) + "\n").encode(),
     }
-    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files, delivery=task.code.delivery)
+    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files, delivery=delivery)
+
+
+def _check_header(file: str, tensors: tuple[TensorSpec, ...]) -> None:
+    """Raise `TaskInvalid` if no round would read an update with these tensors."""
+    size, most = len(weights.header_bytes(tensors)), limits.SAFETENSORS_HEADER_BYTES - limits.UPDATE_HEADER_BYTES
+    if len(tensors) > limits.MAX_TENSORS or size > most:
+        raise TaskInvalid(
+            f"{file}: initial_weights returns {len(tensors):,} weights that travel, whose names and shapes take {size:,} bytes: expected "
+            f"at most {limits.MAX_TENSORS:,} weights and {most:,} bytes, which no option raises; join small arrays, or name those that "
+            "do not learn in `frozen`"
+        )

@@ -16,9 +16,10 @@ from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TensorSpec
 from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.contracts.trainers import DP_SGD, unread, without_arrays
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
-from edgetrain.runtime.trainers.arrays import Array, named_arrays
+from edgetrain.runtime.trainers.arrays import Array, by_name, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.frozen_weights import frozen_names
 from edgetrain.runtime.trainers.named_files import check_executed
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
 from edgetrain.runtime.trainers.reading import read_parameters
@@ -55,6 +56,8 @@ class TrainerTask(ShortTask):
     uses_sgd: ClassVar[bool]
     #: Whether its `predict` returns answers for Edgetrain to measure.
     predicts: ClassVar[bool] = False
+    #: The patterns by which the file names its frozen weights.
+    frozen: ClassVar[tuple[str, ...]]
     #: The weights that the file itself names as statistics; None if it does not say.
     statistics: ClassVar[tuple[str, ...] | None]
     #: The file's `export(weights, folder)`, if it has one.
@@ -79,15 +82,16 @@ class TrainerTask(ShortTask):
             raise UsageError(without_arrays(self.name, "it has no examples to divide among clients"))
         return super().load()
 
-    def initial_weights(self, seed: int) -> dict[str, Array]:
-        """Call the file's function with seeded generators.
+    def initial_weights(self, seed: int) -> tuple[dict[str, Array], set[str]]:
+        """Call the file's function with seeded generators. Return all weights, and the names of the frozen ones.
 
         Raises:
-            TaskInvalid: it fails, or does not return named arrays.
+            TaskInvalid: it fails, does not return named arrays, or has none for an entry of `frozen`.
         """
         function = type(self)._build
         with blamed("initial_weights", function, self.paths, TaskInvalid), seeded(seed):
-            return named_arrays("initial_weights", function())
+            returned = by_name(function())
+            return named_arrays("initial_weights", returned), frozen_names(returned, self.frozen)
 
 
 def code_of(file: Path) -> Code:
@@ -186,12 +190,25 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
         "statistics": statistics_of(defined),
+        "frozen": _frozen(defined.get("frozen", ()), path),
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
         "_build": staticmethod(module.initial_weights),
         "_load": staticmethod(seeded(0)(module.load)) if callable(defined.get("load")) else None,
         "__module__": module.__name__,
     }
     return type(path.stem, (TrainerTask,), attributes)
+
+
+def _frozen(given: Any, path: Path) -> tuple[str, ...]:
+    """Return the patterns in a file's `frozen`. A variable of that name which is neither text nor a list has another meaning."""
+    if isinstance(given, list | tuple | set | frozenset) and all(isinstance(pattern, str) for pattern in given):
+        return tuple(sorted(given))
+    if isinstance(given, str | list | tuple | set | frozenset):
+        raise TaskInvalid(
+            f'{path}: frozen is {str(given)[:60]}: expected a list of names or patterns, such as frozen = ["backbone.*"]. If it means '
+            "something else, rename it"
+        )
+    return ()
 
 
 def _has_read(module: ModuleType) -> bool:

@@ -7,7 +7,8 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.cli.display.site_log import show_log
-from edgetrain.contracts import ExamplePrivacy, program_hash
+from edgetrain.contracts import ClientSettings, ExamplePrivacy, program_hash
+from edgetrain.federated import weights
 from edgetrain.federated.privacy.examples import example_epsilon
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.log import read_log
@@ -15,7 +16,10 @@ from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.site.worker import Worker
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
+from tests.unit.device.conftest import Client
+from tests.unit.device.test_device_policy import guarded
 from tests.unit.fakes.dp_sgd import AS_ASKED, noisy_trainer
+from tests.unit.owner.test_trainer_files import Owner
 from tests.unit.site.conftest import Operator, PlayedSite
 from tests.unit.site.test_charging import DP_SGD, STEPS, again, spent
 
@@ -82,3 +86,34 @@ def test_a_run_gets_the_noise_that_the_budget_needs(operator: Operator, tmp_path
     operator.open()
 
     assert (again(north), spent(north)) == (None, (1, 1))
+
+
+def test_the_code_gets_one_row_of_each_person(operator: Operator, tmp_path: Path) -> None:
+    north = with_trainer(operator, tmp_path)
+    north.allow(read={"person_column": "patient", "test_share": 0})
+    (north.folder / "patients.npz").unlink()
+    rows = "".join(f"{row % 64},{row}.5,1,2,{row % 2}\n" for row in range(200))
+    (north.folder / "visits.csv").write_text("patient,a,b,c,label\n" + rows)
+    operator.begin(sites=["north"], **DP_SGD)
+    operator.open()
+
+    assert again(north) is None
+    (sent,) = (key for key in operator.stores.runs.keys("runs/") if "/updates/" in key)
+    assert weights.decode(operator.stores.runs.get(sent))["bias"].tolist() == [64 / 1024] * 2
+
+
+@pytest.mark.parametrize(("declared", "states"), [(AS_ASKED, ["counted", "refused"]), ("[]", ["refused"] * 2)])
+def test_a_device_with_a_policy_is_charged_alike(tmp_path: Path, declared: str, states: list[str]) -> None:
+    owner, one_round = Owner(Client(tmp_path), is_site=False), example_epsilon([(STEP, STEPS)], 1e-5)
+    owner.offer(noisy_trainer(tmp_path, declared))
+    owner.client._load = load_program
+    rules = f'data = "data"\nprograms = ["{owner.program}"]\ntrainers = ["{owner.code}"]\nmin_examples = 5'
+    device, site = guarded(owner.client, f"max_example_epsilon = {one_round + 0.01}\n[tasks.toy]\n{rules}")
+    terms = owner.terms | {"settings": ClientSettings(example_privacy=STEP, steps=STEPS)}
+
+    done = [device.take_part(owner.client.cloud.open_round(number, **terms)) for number in (1, 2)]
+    assert ([one.state for one in done], len({offer.sha256 for offer in owner.client.cloud.offers})) == (
+        states,
+        states.count("counted"),
+    )
+    assert (done[1].reason.partition(":")[0], site.log().example_epsilon) == ("budget", one_round)
