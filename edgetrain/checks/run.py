@@ -291,9 +291,10 @@ def _check_metrics(wanted: RunInput, index: DataIndex, spec: TaskSpec) -> None:
             "norm_statistics is 'local': expected average, because there is no test set to compute them from"
         )
     if wanted.evaluation_clients > len(index.client_tests):
+        how = "--test-share in a simulation" if spec.reads_own_data else "`edgetrain data hold-out`"
         raise InvalidRunInput(
             f"evaluation_clients is {wanted.evaluation_clients}: expected at most {len(index.client_tests)}, the number of clients "
-            f"with their own test set in the data of task {wanted.task!r} (create them with `edgetrain data hold-out`)"
+            f"with their own test set in the data of task {wanted.task!r} (create them with {how})"
         )
     if wanted.target is not None and wanted.device_metrics is False and not index.test_examples:
         raise InvalidRunInput(

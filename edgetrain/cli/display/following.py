@@ -232,7 +232,7 @@ def personal_words(document: "RunDocument") -> str | None:
         return "the clients' own models are not measured, because no noise would hide them"
     if document.input.sites:
         return "no site shares own_metrics: each finds those of its own model in `edgetrain site log`"
-    return "the clients' own models are not measured, because no client has a test set here (`edgetrain data hold-out`)"
+    return "the clients' own models are not measured, because no client has a test set here (`edgetrain data hold-out`, or --test-share)"
 
 
 def line_of(round_: "RoundDocument", rounds: int | None) -> str:

@@ -4,6 +4,7 @@ The rule is the same in a simulation, on a device and at a site. Installed packa
 """
 
 import gc
+import multiprocessing
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -29,7 +30,7 @@ def anew(code: Code) -> Iterator[ModuleType]:
     """
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
     earlier, main = _take_modules(code, paths), None
-    with _garbage_collected(), code.before_originals():
+    with _garbage_collected(), code.before_originals(), _forking():
         try:
             with seeded(0):
                 main = code.run()
@@ -60,6 +61,17 @@ def _has_source(module: ModuleType, source: bytes) -> bool:
     """Return whether a module's file has this source. An empty one says nothing: many packages have an empty `__init__.py`."""
     file = Path(getattr(module, "__file__", None) or "")
     return bool(source) and file.is_file() and file.read_bytes() == source
+
+
+@contextmanager
+def _forking() -> Iterator[None]:
+    """Let the block start its processes, such as a data loader's workers, by a fork. No others could import the modules."""
+    before = multiprocessing.get_start_method(allow_none=True)
+    multiprocessing.set_start_method("fork", force=True)
+    try:
+        yield
+    finally:
+        multiprocessing.set_start_method(before, force=True)
 
 
 @contextmanager

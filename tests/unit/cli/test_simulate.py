@@ -1,6 +1,9 @@
 """`edgetrain simulate`."""
 
 import numpy as np
+import pytest
+
+from tests.unit.fakes.reading import MEAN, numbers_in
 
 
 def test_simulate_keeps_the_seed_of_its_input_and_prints_the_imports_notes_once(edgetrain_, tmp_path):
@@ -11,3 +14,21 @@ def test_simulate_keeps_the_seed_of_its_input_and_prints_the_imports_notes_once(
     assert outcome.code == 0, outcome.stderr
     assert (outcome.document["input"]["seed"], outcome.document["client"]["steps"]) == (7, 1)
     assert outcome.stderr.count("notes.pdf") == 1
+
+
+def test_simulate_gives_each_subfolder_to_a_trainers_read(edgetrain_, tmp_path):
+    (tmp_path / "mean.py").write_text(MEAN)
+    for name, numbers in {"data/a": range(2), "data/b": range(2, 4), "exam": range(1)}.items():
+        numbers_in(tmp_path / name, numbers)
+    folders = ("--data", str(tmp_path / "data"), "--test", str(tmp_path / "exam"))
+    outcome = edgetrain_("simulate", "--task", str(tmp_path / "mean.py"), "--rounds", "1", *folders)
+    assert "2 trained, 0 refused, 4 examples, loss 2.2500, " in outcome.stdout, outcome.stderr
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [(("--data", ".", "--npz", "."), "--npz cannot be combined with --data"), (("--test", "."), "expected --data")],
+)
+def test_simulate_refuses_folders_that_it_would_not_use(edgetrain_, options, message):
+    outcome = edgetrain_("simulate", "--task", "digits", *options)
+    assert (outcome.code, message in outcome.stderr) == (2, True)

@@ -131,3 +131,16 @@ def test_a_folder_without_clear_clients_is_refused(tmp_path: Path, names: list[s
 def test_no_examples_at_all_are_refused(root: Path) -> None:
     with pytest.raises(DataFileInvalid, match="no examples for any client's folder"):
         simulate(root, "read = lambda folder: []")
+
+
+def test_a_trainer_can_load_its_items_in_processes_of_its_own(root: Path) -> None:
+    more = """import multiprocessing
+def first(data):
+    return data[0]
+def train(weights, data):
+    with multiprocessing.Pool(1) as pool:
+        return {"mean": np.array(pool.map(first, [data]))}
+"""
+    result = simulate(root, more, data={"a": root / "south", "b": root / "south"}, test_share=0)
+    assert result.weights["mean"].tolist() == [3]
+    assert result.run.notes[0].startswith("There are no metrics, because no client holds out any examples")
