@@ -69,12 +69,12 @@ METRICS: Final[dict[str, Metric]] = {
 }
 #: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if sites have added some.
 METRICS_DEVIATION: Final = "metrics_deviation"
-#: The entry of the lineage of a trainer's version that names its metrics that are means over clients (`TaskSpec.evaluated`).
+#: The entry of the lineage of a trainer's version that names its metrics that are means over clients (`RunRecord.client_means`).
 CLIENT_MEANS: Final = "client_means"
 #: The description of the fields of this name in documents.
 ABOUT_MEANS: Final = (
-    "Those of `metrics` that are means over clients of what a trainer's `evaluate` has returned. For an F1 score or an AUC, such a "
-    "mean differs from the value for all test examples together."
+    "Those of a trainer's `metrics` that are means of the clients' own values. For an F1 score or an AUC, such a mean differs from "
+    "the value for all test examples together."
 )
 CONSTANT_AP50: Final = "constant_ap50"
 #: Scores that a model is compared with. They are stored among its metrics.
@@ -119,14 +119,14 @@ def noise_words(deviation: float | None) -> str:
     return "" if deviation is None else f" (noise ± {100 * deviation:.1f} points)"
 
 
-def means_words(shown: Iterable[str], means: Collection[str]) -> str:
-    """Return what follows the values of the `shown` metrics, if some are `means` over clients; otherwise nothing."""
+def means_words(shown: Iterable[str], means: Collection[str], form: str = " ({})") -> str:
+    """Return what follows the values of the `shown` metrics, in this `form`, if some are `means` over clients; otherwise nothing."""
     names = list(shown)
     among = [name for name in names if name in means]
     if not among:
         return ""
     which = "" if among == names else f"{', '.join(among)}: "
-    return f" ({which}mean{'s' * (len(among) > 1)} over clients)"
+    return form.format(f"{which}mean{'s' * (len(among) > 1)} over clients")
 
 
 def heading_of(name: str, means: Collection[str]) -> str:

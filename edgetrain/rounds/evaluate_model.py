@@ -37,8 +37,8 @@ from edgetrain.rounds.run_quality import record_quality
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run_index, read_test_set
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_side import own_weights
-from edgetrain.runtime.metrics.evaluation import evaluate, personal_spread_of, spread_of, thresholds_for
-from edgetrain.runtime.metrics.tallies import Tally, metrics_of, tally_of
+from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of, thresholds_for
+from edgetrain.runtime.metrics.tallies import Tally, metrics_of, metrics_on, tally_of
 from edgetrain.runtime.norm_statistics import with_statistics_of
 from edgetrain.runtime.own_data import Inputs, OwnData, as_array
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
@@ -134,7 +134,7 @@ def _evaluate(
         statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))
         if statistics is not None:
             model |= weights.views(read_verified(stores.runs, statistics.key, statistics.sha256))
-        metrics = evaluate(program, model, *examples)
+        metrics = metrics_on(program, model, *examples)
         if program.spec.kind == "detection":
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
     chosen = _thresholds(stores.data, program, run, index, model) if _may_be_last(run, number) else None
@@ -196,7 +196,7 @@ def _with_noise(
         data = sessions.stores_of(run.run_id, client).data
         examples = _examples(data, program, tests[client].key, tests[client].sha256)
         try:
-            return evaluate(program, model, *examples, only_defined=True).get(name, math.nan)
+            return metrics_on(program, model, *examples, only_defined=True).get(name, math.nan)
         except ModelDiverged:
             return math.nan
 
@@ -230,10 +230,10 @@ def _on_clients(
         adapted, personal = _adapted(run, program, model, examples), None
         if client_side is not None:
             state = ClientStates(data, member.client, run.run_id).read(counted.get(member.client))
-            personal = evaluate(
+            personal = metrics_on(
                 program, own_weights(client_side, program.spec, adapted, state), *examples, only_defined=True
             )
-        metrics = evaluate(program, adapted, *examples, only_defined=True)
+        metrics = metrics_on(program, adapted, *examples, only_defined=True)
         return ClientEvaluation(client=member.client, examples=member.num_examples, metrics=metrics, personal=personal)
 
     return tuple(map(measured, sample))

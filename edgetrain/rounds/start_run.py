@@ -108,7 +108,6 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         body = read_verified(stores.models, weights.key, weights.sha256)
         initial_sha256 = hashlib.sha256(_with_auxiliary(body, spec.exchanged(client))).hexdigest()
     may_ask = run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
-    is_pooled = stores.is_simulated and (not spec.reads_own_data or has_public_test(index))  # there is one test set
     return RunRecord(
         run_id=run_id,
         task=run_input.task,
@@ -127,13 +126,23 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,
         trainer=None if spec.trainer is None else spec.trainer.code,
-        client_means=None if spec.trainer is None else () if is_pooled else spec.evaluated,
+        client_means=None if spec.trainer is None else _client_means(checked, is_simulated=stores.is_simulated),
         program_features=program_features(spec),
         origins=checked.origins,
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,
         devices_report=run_input.asks_devices(cloud_measures=bool(index.test_examples) and spec.trainer is None),
     )
+
+
+def _client_means(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:
+    """Return those of a trainer's metrics that the run measures at each client, and then averages."""
+    spec = checked.spec
+    if not is_simulated:
+        return spec.evaluated
+    if checked.origins is not None and checked.origins.metrics != "public":
+        return spec.metrics[:1]
+    return spec.evaluated if spec.reads_own_data and not has_public_test(checked.index) else ()
 
 
 def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:

@@ -8,8 +8,7 @@ from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.federated.schedules import factor
-from edgetrain.runtime.metrics.evaluation import evaluate
-from edgetrain.runtime.metrics.tallies import metrics_of, tally_of
+from edgetrain.runtime.metrics.tallies import metrics_on
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.runtime.updates import Tensors
 
@@ -62,10 +61,7 @@ def compare(
         own, done = outcome.weights, number
 
     def measured(weights: Tensors) -> dict[str, float]:
-        if program.spec.reads_own_data:  # its answers may not fit into memory
-            tally = tally_of(program, weights, examples.test_x, examples.test_y)
-            return metrics_of(program.spec, tally, only_defined=True)
-        metrics = evaluate(program, weights, examples.test_x, examples.test_y, only_defined=True)
+        metrics = metrics_on(program, weights, examples.test_x, examples.test_y, only_defined=True)
         return {name: value for name, value in metrics.items() if math.isfinite(value)}
 
     return SiteComparison(

@@ -32,7 +32,9 @@ def listed(metrics: Mapping[str, float], deviation: float | None = None, means: 
     from edgetrain.contracts.metrics import means_words
 
     noise = "" if deviation is None else f" with noise of ± {decimal(deviation)}"
-    return ", ".join(f"{name} {decimal(value)}{noise}" for name, value in metrics.items()) + means_words(metrics, means)
+    return ", ".join(f"{name} {decimal(value)}{noise}" for name, value in metrics.items()) + means_words(
+        metrics, means, "; {}"
+    )
 
 
 def words_of(privacy: "PrivacyPlan") -> str:

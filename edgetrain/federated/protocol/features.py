@@ -13,6 +13,7 @@ from edgetrain.contracts import (
     TaskSpec,
     UpdateFormatName,
 )
+from edgetrain.contracts.metrics import OVERLAPS
 
 #: What every client has known from the first version on. Anything else is a feature of the same name.
 FIRST_SETTINGS: Final = frozenset(
@@ -35,6 +36,8 @@ FIRST_PARAMETERS: Final = frozenset(
     {"epochs", "batch_size", "learning_rate", "momentum", "weight_decay", "clip_norm", "proximal_mu"}
     | {"batches", "correct", "sample_weight", "seed"}
 )
+#: The task has the metric `dice` or `iou`.
+DICE: Final = "dice"
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
 METRICS: Final = "metrics"
 #: The features of this version's clients in Python.
@@ -44,6 +47,7 @@ FEATURES: Final = frozenset(
         MASKS_2,
         TRAINER,
         TRAINER_2,
+        DICE,
         *ClientSettings.model_fields,
         *get_args(OptimizerName),
         *get_args(UpdateFormatName),
@@ -67,7 +71,8 @@ def program_features(spec: TaskSpec) -> tuple[str, ...]:
     is_known = trainer is None or (
         trainer.model_dump().keys() <= FIRST_OF_TRAINERS and set(trainer.takes) <= FIRST_PARAMETERS
     )
-    return () if is_known else (TRAINER_2,)
+    needed = {TRAINER_2: not is_known, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
+    return tuple(name for name, is_needed in needed.items() if is_needed)
 
 
 def required_features(terms: RoundTerms) -> tuple[str, ...]:

@@ -20,7 +20,7 @@ from edgetrain.contracts.quality import Findings
 from edgetrain.detection.findings import findings_of
 from edgetrain.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.errors import DataInvalid, ModelDiverged
-from edgetrain.runtime.metrics.evaluation import evaluated, predicted, tested
+from edgetrain.runtime.metrics.evaluation import evaluate, evaluated, predicted, tested
 from edgetrain.runtime.metrics.tally_parts import (
     Formula,
     Part,
@@ -142,6 +142,20 @@ def metrics_of(
             for metric, (part, formula) in layout.metrics.items()
         }
     return {metric: value for metric, value in values.items() if math.isfinite(value)}
+
+
+def metrics_on(
+    program: Program,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: Inputs,
+    y: Mapping[str, Array],
+    *,
+    only_defined: bool = False,
+) -> dict[str, float]:
+    """Return what `evaluate` does. A trainer's own data are measured by their tally, because its answers may not fit into memory."""
+    if not program.spec.reads_own_data:
+        return evaluate(program, weights, x, y, only_defined=only_defined)
+    return metrics_of(program.spec, tally_of(program, weights, x, y), only_defined=only_defined)
 
 
 def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:

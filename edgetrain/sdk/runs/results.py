@@ -90,7 +90,7 @@ class Result:
 
     @property
     def client_means(self) -> tuple[str, ...]:
-        """The metrics in `history` that are means over clients of what a trainer's `evaluate` has returned."""
+        """The metrics in `history` that are means over clients, as those of a trainer's `evaluate` are."""
         return tuple(dict.fromkeys(name for round_ in self.run.rounds for name in round_.client_means))
 
     @property

@@ -10,6 +10,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from sklearn.datasets import load_digits
+from sklearn.metrics import f1_score
 
 from edgetrain import limits
 from edgetrain.sdk.cloud.accounts import start_account
@@ -26,6 +27,10 @@ FILE, TASK = PROJECT / "examples/own_trainer/sklearn_digits.py", "sklearn_digits
 ACCOUNT, BUCKET = "131334345757", "ward-trainer"
 EDGETRAIN = (sys.executable, "-m", "edgetrain.cli")
 X, Y = load_digits().data / 16, load_digits().target
+WITH_PREDICT = """del evaluate
+metrics = ["accuracy", "f1"]
+predict = lambda weights, x: classifier(weights).predict_proba(x)
+"""
 
 
 @pytest.fixture
@@ -60,6 +65,7 @@ def check(cloud: Cloud, run_id: str, weights: dict) -> None:
 
 def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:
     operator, devices = Deployment(lambda: cloud.connection, SILENT), []
+    trainer.write_text(trainer.read_text() + WITH_PREDICT)
     run = operator.federate(
         trainer, rounds=1, devices=2, min_clients=2, secure_aggregation=True, device_wait_seconds=120
     )
@@ -90,7 +96,8 @@ def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, 
     (last,) = result.run.rounds
     assert (len(last.reported.devices), last.reported.examples, last.examples) == (2, len(held), 1198 - len(held))
     expected = {"accuracy": np.mean(chances.argmax(1) == Y[held]), "loss": -np.log(right).mean()}
-    assert last.metrics == pytest.approx(expected, rel=1e-4)
+    expected["f1"] = f1_score(Y[held], chances.argmax(1), average="macro")
+    assert (last.metrics, last.client_means) == (pytest.approx(expected, rel=1e-4), ())
 
 
 def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:
@@ -118,6 +125,7 @@ def test_a_sites_job_and_a_server_train_with_masks(cloud: Cloud, trainer: Path, 
         server.kill()
         server.wait()
     assert result.history["accuracy"][-1] > 0.85
+    assert result.client_means == operator.models.show(TASK).client_means == ("loss", "accuracy")
     check(cloud, result.run.run_id, dict(result.weights))
 
 

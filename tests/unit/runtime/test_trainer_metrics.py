@@ -12,6 +12,7 @@ from sklearn import metrics as sk
 
 import edgetrain
 from edgetrain.errors import ModelDiverged, TaskInvalid
+from edgetrain.federated.protocol.features import program_features
 from edgetrain.federated.sums.wide_sums import BITS
 from edgetrain.runtime.metrics.evaluation import evaluate
 from edgetrain.runtime.metrics.tallies import contradiction_in, examples_of, metrics_of, tally_of
@@ -20,6 +21,7 @@ from edgetrain.runtime.trainers import answers as answering
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
+from tests.unit.fakes.programs import SPEC
 
 HEAD = """import pickle
 import numpy as np
@@ -241,6 +243,10 @@ def evaluate(weights, x, y):
     assert "predicts" not in spec.model_dump_json()
     spec = program_of(tmp_path, ARRAYS + PREDICT + source % "own_score" + "metrics = ['f1', 'own_score']").spec
     assert (spec.predicts, spec.evaluated) == (True, ("loss", "own_score"))
+
+
+def test_earlier_clients_get_no_task_with_a_metric_that_they_do_not_know() -> None:
+    assert program_features(SPEC.model_copy(update={"metrics": ("accuracy", "iou")})) == ("dice",)
 
 
 def test_a_predict_that_nothing_calls_is_named(tmp_path: Path) -> None:
