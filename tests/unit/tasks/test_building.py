@@ -299,6 +299,7 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     without_effect |= {"detection.model_choice"}  # it has the names of models, and the name is in the key
     # These make the programs of own trainers, which are never cached.
     without_effect |= {"contracts.trainers", "tasks.files.trainer_file", "tasks.compiler.trainers"}
+    without_effect |= {"runtime.trainers.named_files"}
     # These find and pack the pretrained detector, whose checksum is in tasks/builtin/objects.py.
     without_effect |= {"deployment.files", "deployment.npm", "support.archives"}
     root = Path(built_programs.edgetrain.__file__).parent
