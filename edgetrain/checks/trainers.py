@@ -26,6 +26,11 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
 def check_corrections(strategy: str, client: ClientSettings, trainer: TrainerSpec) -> None:
     """Raise `InvalidRunInput` if a strategy changes gradients, and the trainer cannot. A user's strategy shows that only as it runs."""
     client_side = client.strategy
+    if trainer.counts and client_side is not None and client_side.code is not None:
+        raise InvalidRunInput(
+            f"strategy {strategy} has a client side, whose work.examples is not known before the ClientApp of {trainer.file} has "
+            "trained: expected a strategy without one"
+        )
     corrects = client_side is not None and (
         client_side.name == "scaffold" or (client_side.name == "ditto" and client_side.settings["pull"] > 0)
     )

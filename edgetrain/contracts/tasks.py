@@ -355,6 +355,11 @@ class TaskSpec(Contract):
         return written
 
     @property
+    def counts_own_data(self) -> bool:
+        """Return whether a client's number of examples is known only from the results of its trainer."""
+        return self.trainer is not None and self.trainer.counts
+
+    @property
     def reads_own_data(self) -> bool:
         """Return whether the task's trainer has a `read`. Then `x` is `NO_INPUT`, `y` is empty, and `labels` and `metrics` may be."""
         return self.trainer is not None and self.trainer.reads
@@ -448,6 +453,12 @@ class ClientData(Contract):
     key: str
     num_examples: int = Field(ge=1)
     sha256: Sha256
+    #: If not, `num_examples` is 1, and only the trainer's results have their number (`TrainerSpec.counts`).
+    is_counted: bool = Field(default=True, exclude_if=lambda is_counted: is_counted)
+
+    def may_have(self, examples: int) -> bool:
+        """Return whether an update of this client may be of so many examples."""
+        return examples == self.num_examples or not self.is_counted
 
 
 class PictureData(Contract):
@@ -508,6 +519,11 @@ class DataIndex(Contract):
     validation: FileEntry | None = Field(default=None, exclude_if=lambda entry: entry is None)
     validation_examples: int = Field(default=0, ge=0, exclude_if=lambda count: not count)
     erased: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda clients: not clients)
+
+    @property
+    def is_counted(self) -> bool:
+        """Return whether its numbers of examples are known (`ClientData.is_counted`)."""
+        return all(client.is_counted for client in self.clients)
 
     @classmethod
     def without_data(cls, task: str) -> Self:

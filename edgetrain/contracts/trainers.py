@@ -29,6 +29,8 @@ PARAMETERS: Final[dict[str, tuple[str, ...]]] = {
     DP_SGD: (),
     "round": (),
 }
+#: The entry in which a trainer that `counts` returns its number of examples. It is Flower's name.
+EXAMPLES: Final = "num-examples"
 #: How many weights a sentence lists.
 SHOWN: Final = 9
 
@@ -67,6 +69,8 @@ class TrainerSpec(Contract):
     reads: bool = Field(default=False, exclude_if=lambda reads: not reads)
     #: Delivered as `files` are. Only the program's hash covers it, because the code has to run to make it.
     frozen: FrozenPart | None = Field(default=None, exclude_if=lambda frozen: frozen is None)
+    #: Whether the code loads its data itself, as a `ClientApp` does, so that only its results have their number.
+    counts: bool = Field(default=False, exclude_if=lambda counts: not counts)
 
     @property
     def has_own_order(self) -> bool:

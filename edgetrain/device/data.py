@@ -88,7 +88,8 @@ class DataFolder:
                 raise TicketDeclined(str(error)) from error
             raise
         self._tell(read.notes)
-        self._read, self._count, self._is_own = None, len(read.x), True
+        self._read, self._is_own = None, True
+        self._count = self._count if program.spec.counts_own_data else len(read.x)
         if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
             return read
         whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run

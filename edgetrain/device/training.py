@@ -205,15 +205,17 @@ class Trainer:
             examples = self._data.read_by(self._turns.program_of(model), ticket.client, least_tests)
         else:
             examples = self._data.examples(spec, least_tests)
-        can_measure = asked is not None and examples.test_people >= allowed.min_group
+        can_measure = asked is not None and examples.test_people >= (1 if spec.counts_own_data else allowed.min_group)
         if ticket.is_evaluation and not can_measure:
             raise TicketDeclined("this device has no test set whose metrics it shares")
         terms = terms.model_copy(update={"wants_metrics": terms.wants_metrics and can_measure})
         order = order_of(ticket.ticket, ticket.client, terms, model, until)
 
         def take_turn() -> tuple[SiteOutput, bytes]:
-            done.num_examples = 0 if ticket.is_evaluation else min(len(examples.x), ticket.max_examples)  # if it fails
-            output, update, state, done.num_examples = self._turns.take(
+            done.num_examples = (
+                0 if ticket.is_evaluation or spec.counts_own_data else min(len(examples.x), ticket.max_examples)
+            )  # if it fails
+            output, update, state, done.num_examples, done.tested = self._turns.take(
                 order,
                 model,
                 base,
@@ -237,7 +239,10 @@ class Trainer:
         finally:
             with usable(self._home):
                 done.is_last = self._limit is not None and self._limit.is_spent_for(ticket, spec)
-        done.tested = 0 if output.result.tally is None else len(examples.test_x)
+        if not spec.counts_own_data:  # also for a stored result
+            done.tested = 0 if output.result.tally is None else len(examples.test_x)
+        elif terms.wants_metrics and output.result.tally is None:
+            can_measure, done.tested = False, 0
         done.awaits_evaluation = can_measure and asked is not None and asked.is_last_round and not ticket.is_evaluation
         done.seconds = self._clock() - began
         self._retry_until(until, lambda: self._send(ticket, output, update, can_measure, done))

@@ -1,11 +1,23 @@
 """One turn of a site or a device: measure the model that it gets, and train it. A turn reads data, and has no way to speak."""
 
 from collections.abc import Callable
+from dataclasses import replace
+from functools import cache, partial
 from typing import NamedTuple
 
 import numpy as np
 
-from edgetrain.contracts import ModelOrder, OwnMetrics, SiteOrder, SiteOutput, SiteResult, StoredFile, Tally, TaskPolicy
+from edgetrain.contracts import (
+    ModelOrder,
+    OwnMetrics,
+    RoundTerms,
+    SiteOrder,
+    SiteOutput,
+    SiteResult,
+    StoredFile,
+    Tally,
+    TaskPolicy,
+)
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import ModelDiverged, StrategyInvalid, UpdateLate, UpdateRefused, WorkRefused
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
@@ -19,7 +31,7 @@ from edgetrain.owner.drawing import SecretOrder, check_sample, drawn_for
 from edgetrain.owner.handing_over import parse_spec, sent_update
 from edgetrain.runtime.metrics import tallies
 from edgetrain.runtime.metrics.noisy_tallies import noisy_tally_of
-from edgetrain.runtime.own_data import as_array
+from edgetrain.runtime.own_data import after_round, as_array
 from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check_named
 from edgetrain.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.stores.base import ObjectStore
@@ -35,6 +47,8 @@ class Done(NamedTuple):
     state: ClientState
     #: The examples that the update was trained on.
     trained: int = 0
+    #: The examples whose metrics leave.
+    tested: int = 0
 
 
 class Turns:
@@ -103,11 +117,11 @@ class Turns:
             UpdateRefused, StrategyInvalid, DataInvalid: see `make_update`.
         """
         program, own = self.program_of(model), self.state_of(order, model)
-        state, result = own.read(note), SiteResult()
+        state, result, tested = own.read(note), SiteResult(), 0
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
             personal = own.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
             try:
-                result = _measured(
+                result, tested = _measured(
                     program, base, personal, examples, order, allowed, note, constant_box=self._constant_box
                 )
             except ModelDiverged as error:
@@ -117,7 +131,7 @@ class Turns:
                 update={"tally": _with_noise(program, base, examples, order, metrics_noise, note)}
             )
         if order.terms.work == "evaluate":
-            return Done(SiteOutput(result=result), b"", state)
+            return Done(SiteOutput(result=result), b"", state, tested=tested)
         x, y, persons, choices = drawn_for(
             model.terms, examples, allowed, program.spec, lambda: self._order.draws(model)
         )
@@ -130,7 +144,10 @@ class Turns:
         )
         try:
             check_sample(x, len(examples.x))
-            rules.check_examples(allowed, choices.changed(model.terms.settings), len(x), persons)
+            if program.spec.counts_own_data:
+                choices = replace(choices, accepted=partial(_accepted, allowed, model.terms, note))
+            else:
+                rules.check_examples(allowed, choices.changed(model.terms.settings), len(x), persons)
             update = make_update(
                 program,
                 base,
@@ -153,7 +170,23 @@ class Turns:
         own.keep(model.terms.round, update)
         loss = update.loss if "loss" in allowed.shares else None
         sent = sent_update(update.body, assignment.reported(update.num_examples), loss)
-        return Done(SiteOutput(result=result, update=sent), update.body, update.state, choices.examples)
+        trained = update.num_examples if program.spec.counts_own_data else choices.examples
+        return Done(SiteOutput(result=result, update=sent), update.body, update.state, trained, tested)
+
+
+def _accepted(allowed: TaskPolicy, terms: RoundTerms, note: Callable[[str], None], examples: int) -> int:
+    """Return how many examples an update counts for, after a trainer has counted so many.
+
+    Raises:
+        WorkRefused: they are too few for the policy.
+    """
+    rules.check_examples(allowed, terms.settings, examples)
+    if examples > terms.max_examples:
+        note(
+            f"The update of {examples:,} examples is weighted as one of {terms.max_examples:,}, the most that the run accepts "
+            "(--max-device-examples)"
+        )
+    return min(examples, terms.max_examples)
 
 
 def _with_noise(
@@ -187,22 +220,27 @@ def _measured(
     note: Callable[[str], None],
     *,
     constant_box: bool,
-) -> SiteResult:
-    """Return what the client shares about a global model on its test set, and about its own in a personalised run."""
-    count = len(examples.test_x)
-    if examples.test_people < allowed.min_group:
-        counted = f"{examples.test_people} {allowed.read.counted}"
-        note(f"No metrics are shared: the test set has {counted}, and min_group is {allowed.min_group}")
-        return SiteResult()
-    tally = tallies.tally_of(
-        program, without_auxiliary(base), examples.test_x, examples.test_y, constant_box=constant_box
+) -> tuple[SiteResult, int]:
+    """Return what the client shares about a global model on its test set, and about its own in a personalised run; and the set's size."""
+    x = after_round(examples.test_x, order.terms.round - (order.terms.work == "train"))
+    measure = cache(
+        lambda: tallies.tally_of(program, without_auxiliary(base), x, examples.test_y, constant_box=constant_box)
     )
+    count, people = len(x), examples.test_people
+    if program.spec.counts_own_data:
+        count = people = tallies.examples_of(measure())
+    if people < allowed.min_group:
+        counted = f"{people} {allowed.read.counted}"
+        note(f"No metrics are shared: the test set has {counted}, and min_group is {allowed.min_group}")
+        return SiteResult(), 0
+    tally = measure()
     metrics = tallies.metrics_of(program.spec, tally, only_defined=True, constant_box=constant_box)
     own = {"examples": count, "metrics": metrics}
     if personal is not None:
-        of_own = tallies.tally_of(program, personal, examples.test_x, examples.test_y)
+        of_own = tallies.tally_of(program, personal, x, examples.test_y)
         own["personal"] = tallies.metrics_of(program.spec, of_own, only_defined=True)
-    return SiteResult(
+    result = SiteResult(
         tally=tally_for(tally, order.terms, order.site, order.peers) if "metrics" in allowed.shares else None,
         own=OwnMetrics.model_validate(own) if "own_metrics" in allowed.shares else None,
     )
+    return result, count

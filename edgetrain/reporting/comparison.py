@@ -54,7 +54,10 @@ def _curves(runs: Sequence[RunFacts]) -> Markup:
     for index, name in enumerate(metrics):
         by_round = [Line(_named(run, [name]), _points(run, name)) for run in runs]
         by_examples = [
-            Line(_named(run, [name]), [] if run.is_private or not run.data.clients else _by_examples(run, name))
+            Line(
+                _named(run, [name]),
+                [] if run.is_private or not run.data.clients or not run.data.is_counted else _by_examples(run, name),
+            )
             for run in runs
         ]
         charts.append(draw(_chart(name, by_round, "round"), f"chart-{index}"))

@@ -72,7 +72,11 @@ def _learned(facts: RunFacts) -> str:
         return "No round has been evaluated yet." if why is None else f"There are no metrics: {why}."
     if last.has_reported_metrics:
         return f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, as they have reported it."
-    examples = "" if facts.is_private else f"{numbers.counted(facts.data.test_examples, 'example')} in "
+    examples = (
+        ""
+        if facts.is_private or not facts.data.is_counted
+        else f"{numbers.counted(facts.data.test_examples, 'example')} in "
+    )
     return f"After round {last.number}: {_scores(last, facts.client_means)}, on {examples}{_test_data(facts)}."
 
 

@@ -191,7 +191,7 @@ def lineage(facts: RunFacts) -> Markup:
                 (
                     "test set",
                     None
-                    if facts.is_private or not facts.data.test_examples
+                    if facts.is_private or not facts.data.test_examples or not facts.data.is_counted
                     else numbers.counted(facts.data.test_examples, "example"),
                 ),
                 ("masks", _masks(facts)),

@@ -38,9 +38,9 @@ from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of, thresholds_for
-from edgetrain.runtime.metrics.tallies import Tally, metrics_of, metrics_on, tally_of
+from edgetrain.runtime.metrics.tallies import Tally, counted_metrics, metrics_of, metrics_on, tally_of
 from edgetrain.runtime.norm_statistics import with_statistics_of
-from edgetrain.runtime.own_data import Inputs, OwnData, as_array
+from edgetrain.runtime.own_data import Inputs, OwnData, after_round, as_array
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.stores.base import ObjectStore, read_record, read_verified, write_record
 from edgetrain.stores.client_states import ClientStates
@@ -50,8 +50,8 @@ from edgetrain.stores.strategy_code import read_client_code
 Model = dict[str, npt.NDArray[np.float32]]
 #: `x`, and the arrays of `y` by name.
 Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
-#: Calls `tally_of_client` for a model and these test sets, in other processes.
-Measure = Callable[[RunRecord, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
+#: Calls `tally_of_client` for the model of a round and these test sets, in other processes.
+Measure = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
 #: Takes the place of the round's number in the draw of the sample. Cohorts use rounds from 1 on, so this draw is independent.
 SAMPLE_ROUND = 0
 
@@ -121,20 +121,24 @@ def _evaluate(
     if not index.test_examples:
         metrics = {}
     elif run.origins is not None and run.origins.metrics != "public":  # the common test set is not even read
-        metrics = _with_noise(sessions, program, run, index, model, closed.privacy.model if closed.privacy else None)
+        metrics = _with_noise(
+            sessions, program, run, index, model, number, closed.privacy.model if closed.privacy else None
+        )
     elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
         tests = index.client_tests
         own = (
-            tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, closed.next, one)
+            tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, number, closed.next, one)
             for one in tests
         )
-        metrics = metrics_of(program.spec, np.sum([*(measure(run, closed.next, tests) if measure else own)], axis=0))
+        metrics = metrics_of(
+            program.spec, np.sum([*(measure(run, number, closed.next, tests) if measure else own)], axis=0)
+        )
     else:
         examples = _decoded(program, read_test_set(stores, index.test))
         statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))
         if statistics is not None:
             model |= weights.views(read_verified(stores.runs, statistics.key, statistics.sha256))
-        metrics = metrics_on(program, model, *examples)
+        metrics = metrics_on(program, model, after_round(examples[0], number), examples[1])
         if program.spec.kind == "detection":
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
     chosen = _thresholds(stores.data, program, run, index, model) if _may_be_last(run, number) else None
@@ -156,7 +160,7 @@ def _evaluate(
 
 
 def tally_of_client(
-    stores: RoundStores, programs: Programs, run: RunRecord, model: ModelPointer, test: ClientData
+    stores: RoundStores, programs: Programs, run: RunRecord, number: int, model: ModelPointer, test: ClientData
 ) -> Tally:
     """Return a global model's tally on a client's test set.
 
@@ -164,9 +168,9 @@ def tally_of_client(
         TaskInvalid, ModelDiverged: see `tally_of`. The message names the client.
     """
     program = programs.get(stores, run.task, run.program_id)
-    examples = _examples(stores.data, program, test.key, test.sha256)
+    x, y = _examples(stores.data, program, test.key, test.sha256)
     try:
-        return tally_of(program, without_auxiliary(programs.model(stores, model)), *examples)
+        return tally_of(program, without_auxiliary(programs.model(stores, model)), after_round(x, number), y)
     except (TaskInvalid, ModelDiverged) as error:
         raise type(error)(f"on the test set of client {test.client}: {error}") from error
 
@@ -177,6 +181,7 @@ def _with_noise(
     run: RunRecord,
     index: DataIndex,
     model: Model,
+    number: int,
     privacy: ModelPrivacy | None,
 ) -> dict[str, float]:
     """Return the mean of the task's first metric over the clients' own test sets, with noise, if the round was charged for it.
@@ -194,9 +199,9 @@ def _with_noise(
         if client not in tests:
             return math.nan
         data = sessions.stores_of(run.run_id, client).data
-        examples = _examples(data, program, tests[client].key, tests[client].sha256)
+        x, y = _examples(data, program, tests[client].key, tests[client].sha256)
         try:
-            return metrics_on(program, model, *examples, only_defined=True).get(name, math.nan)
+            return metrics_on(program, model, after_round(x, number), y, only_defined=True).get(name, math.nan)
         except ModelDiverged:
             return math.nan
 
@@ -226,17 +231,18 @@ def _on_clients(
 
     def measured(member: ClientData) -> ClientEvaluation:
         data = sessions.stores_of(run.run_id, member.client).data
-        examples = _examples(data, program, member.key, member.sha256)
+        x, y = _examples(data, program, member.key, member.sha256)
+        examples = after_round(x, number), y
         adapted, personal = _adapted(run, program, model, examples), None
         if client_side is not None:
             state = ClientStates(data, member.client, run.run_id).read(counted.get(member.client))
             personal = metrics_on(
                 program, own_weights(client_side, program.spec, adapted, state), *examples, only_defined=True
             )
-        metrics = metrics_on(program, adapted, *examples, only_defined=True)
-        return ClientEvaluation(client=member.client, examples=member.num_examples, metrics=metrics, personal=personal)
+        metrics, tested = counted_metrics(program, adapted, *examples)
+        return ClientEvaluation(client=member.client, examples=tested, metrics=metrics, personal=personal)
 
-    return tuple(map(measured, sample))
+    return tuple(one for one in map(measured, sample) if one.examples)
 
 
 def _may_be_last(run: RunRecord, number: int) -> bool:

@@ -121,7 +121,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,
         clients=len(index.clients),
-        examples=sum(member.num_examples for member in index.clients) if may_ask else None,
+        examples=sum(member.num_examples for member in index.clients) if may_ask and not spec.counts_own_data else None,
         masks=masks_for(run_input, checked.peers or checked.keeper),
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,

@@ -211,7 +211,7 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
         version_id=stored.version_id,
         sha256=stored.sha256,
         size=stored.size,
-        num_examples=member.num_examples,
+        num_examples=update.num_examples,
         loss=update.loss,
         seconds=seconds,
     )

@@ -31,6 +31,13 @@ class Reading(NamedTuple):
     reader: Reader
 
 
+class Uncounted:
+    """What `read` returns for a trainer that `counts` (`TrainerSpec`). It stands for any number of examples."""
+
+    def __len__(self) -> int:
+        return 1
+
+
 @dataclass(frozen=True, eq=False)
 class OwnData:
     """Stands for the object of `count` items that a `reading` returns, or for the items with these `numbers`.
@@ -45,6 +52,8 @@ class OwnData:
     is_divisible: bool = False
     is_loader: bool = False
     numbers: Numbers | None = None
+    #: The round whose model is measured on them, if that is known.
+    round: int | None = None
 
     @classmethod
     def of(cls, reading: Reading, whole: Any) -> Self:
@@ -87,6 +96,11 @@ class OwnData:
 
 #: A client's inputs: an array with a row for each example, or a trainer's own object.
 Inputs: TypeAlias = npt.NDArray[Any] | OwnData
+
+
+def after_round(x: Inputs, number: int) -> Inputs:
+    """Return test examples for the model of this round."""
+    return replace(x, round=number) if isinstance(x, OwnData) else x
 
 
 def as_array(x: Inputs) -> npt.NDArray[Any]:

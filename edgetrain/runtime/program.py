@@ -51,6 +51,8 @@ class Outcome:
     steps: int
     stopped: bool
     notes: tuple[str, ...] = ()
+    #: The number of examples, from a trainer that counts them itself.
+    examples: int | None = None
 
 
 class TrainingProgram:

@@ -51,11 +51,15 @@ class TrainedUpdate:
 
 @dataclass(frozen=True)
 class OwnChoices:
-    """What a client chooses itself: how many `examples` its update counts for, `draws` in place of the seed's, and `changed` settings."""
+    """What a client chooses itself: how many `examples` its update counts for, `draws` in place of the seed's, and `changed` settings.
+
+    If the trainer counts its examples itself, the update counts for as many as `accepted` returns for their number.
+    """
 
     examples: int
     draws: np.random.Generator | None = None
     changed: Callable[[ClientSettings], ClientSettings] = lambda settings: settings
+    accepted: Callable[[int], int] = lambda examples: examples
 
 
 def make_update(
@@ -85,9 +89,10 @@ def make_update(
         UpdateRefused: the aggregator would refuse the update, so it need not be sent.
     """
     client, terms, own = assignment.client, assignment.terms, choices or OwnChoices(len(x))
-    rng = own.draws or assignment.draws()
+    rng, examples = own.draws or assignment.draws(), own.examples
 
     def run(start: Tensors, settings: ClientSettings, adam: Adam | None, correction: Correction | None) -> Outcome:
+        nonlocal examples
         try:
             outcome = program.train(
                 start,
@@ -107,6 +112,8 @@ def make_update(
             raise UpdateNotFinite(str(error), client=client) from error  # see `RunInput.quorum_of`
         if outcome.stopped or clock() > deadline:
             raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
+        if outcome.examples is not None:
+            examples = own.accepted(outcome.examples)
         is_noised = terms.privacy is not None and program.spec.trainer is not None
         for sentence in (*outcome.notes, *(_unchanged(start, outcome.weights) if is_noised else ())):
             note(sentence)
@@ -116,12 +123,12 @@ def make_update(
     client_side = client_side_of(terms.settings, code)
     if client_side is not None:
         done = run_client_side(client_side, program.spec, base, assignment, own.examples, state or {}, run)
-        update = _encoded(program.spec, assignment, done.delta, own.examples, done.loss)
+        update = _encoded(program.spec, assignment, done.delta, examples, done.loss)
         # A user's strategy may reuse the arrays that it returns for the next client, so its file is copied.
         return replace(update, file=update.body if code else update.file, state=done.state)
     outcome = run(base, terms.settings, None, None)
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
-    return _encoded(program.spec, assignment, delta, own.examples, outcome.loss)
+    return _encoded(program.spec, assignment, delta, examples, outcome.loss)
 
 
 def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:

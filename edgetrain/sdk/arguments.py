@@ -2,6 +2,7 @@
 
 import inspect
 import os
+import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
@@ -79,8 +80,27 @@ def simulated_task_and_data(
             _refuse(given, others, f"task {task.name}, whose own `read` gets the folder of each client")
             yield task, client_folders(given.data, given.test, given.test_share)
             return
+    if (count := _only_clients(given)) is not None and (
+        isinstance(given.task, str | os.PathLike) or _is_task(given.task)
+    ):
+        given = replace(given, task=(task := _task(given, None)))
+        if task.counts_own_data:  # it finds its data by its number
+            others = ("alpha", "test_share", "label_column", "client_column", "labels", "kind", "class_weight")
+            _refuse(given, others, f"task {task.name}, whose ClientApp loads its own data")
+            if not isinstance(count, int) or count < 1:
+                raise UsageError(f"clients is {count!r}: expected a whole number from 1")
+            with tempfile.TemporaryDirectory(prefix="edgetrain-") as empty:
+                yield task, client_folders(dict.fromkeys(map(numbered, range(count)), empty), given.test, None)
+            return
     with task_and_data(given, reporter) as found:
         yield found
+
+
+def _only_clients(given: Given) -> int | None:
+    """Return the number of clients, if the arguments name no data but that."""
+    if isinstance(given.data, DataOptions):
+        return given.data.clients if given.data.given() == ["clients"] else None
+    return given.clients if given.data is None else None
 
 
 @contextmanager

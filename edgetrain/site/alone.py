@@ -8,7 +8,8 @@ from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.federated.schedules import factor
-from edgetrain.runtime.metrics.tallies import metrics_on
+from edgetrain.runtime.metrics.tallies import counted_metrics
+from edgetrain.runtime.own_data import after_round
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
 from edgetrain.runtime.updates import Tensors
 
@@ -60,17 +61,20 @@ def compare(
             break
         own, done = outcome.weights, number
 
-    def measured(weights: Tensors) -> dict[str, float]:
-        metrics = metrics_on(program, weights, examples.test_x, examples.test_y, only_defined=True)
-        return {name: value for name, value in metrics.items() if math.isfinite(value)}
+    def measured(weights: Tensors) -> tuple[dict[str, float], int]:
+        metrics, count = counted_metrics(program, weights, after_round(examples.test_x, alone.rounds), examples.test_y)
+        return {name: value for name, value in metrics.items() if math.isfinite(value)}, count
 
+    of_own, tested = measured(own)
+    if not tested:
+        return None
     return SiteComparison(
         task=terms.task,
         run_id=terms.run_id,
         rounds=alone.rounds,
         rounds_alone=done,
-        examples=len(examples.test_x),
-        alone=measured(own),
-        together=measured(without_auxiliary(shared)),
-        personal=None if personal is None else measured(personal),
+        examples=tested,
+        alone=of_own,
+        together=measured(without_auxiliary(shared))[0],
+        personal=None if personal is None else measured(personal)[0],
     )

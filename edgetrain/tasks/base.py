@@ -94,6 +94,8 @@ class Task(ABC):
     is_trainer: ClassVar[bool] = False
     #: Whether that code also reads a client's folder. Then `x` is `NO_INPUT` and `y` is empty.
     reads_own_data: ClassVar[bool] = False
+    #: Whether its code also loads and counts them, as a `ClientApp` does.
+    counts_own_data: ClassVar[bool] = False
 
     def changed(self, **attributes: Any) -> Self:
         """Return the same task with other attributes."""

@@ -3,28 +3,16 @@
 import json
 import os
 import subprocess
-import sys
-import sysconfig
 from pathlib import Path
 
 import pytest
 
-from edgetrain.deployment.uv import uv_command
-
-PROJECT = Path(__file__).parents[2]
+from tests.walkthroughs.environments import PROJECT, python_with
 
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("torch")
-    python = folder / "bin" / "python"
-    subprocess.run(uv_command("venv", "--quiet", "--python", sys.executable, str(folder)), check=True)
-    # Unlike uv, pip follows the machine's pip.conf, which may offer a build without CUDA: that saves 3 GB.
-    install = ("--python", str(python), "install", "--quiet", "--no-compile", "torch==2.13.0")
-    subprocess.run([sys.executable, "-m", "pip", *install], check=True)
-    (packages,) = folder.glob("lib/*/site-packages")
-    (packages / "tests.pth").write_text(f"{sysconfig.get_path('purelib')}\n{PROJECT}\n")
-    return python
+    return python_with(tmp_path_factory.mktemp("torch"), "torch==2.13.0")
 
 
 def output_of(*words: str | Path) -> dict:

@@ -24,7 +24,8 @@ def format_of(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPriva
         return chosen.model_copy(update={"masked_bytes": NOISY_BYTES, "masked_noise": noise})
     weight = len(clients) + given.devices
     if given.strategy.weighting == "examples":
-        weight = sum(client.num_examples for client in clients) + given.devices * given.max_device_examples
+        most = (client.num_examples if client.is_counted else given.max_examples for client in clients)
+        weight = sum(most) + given.devices * given.max_device_examples
     largest = weight * given.max_abs_delta * 2.0**chosen.fraction_bits
     return chosen.model_copy(update={"masked_bytes": 6 if largest < 2.0**47 else 8})
 

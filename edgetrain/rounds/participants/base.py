@@ -153,7 +153,7 @@ def _check_receipt(stores: RoundStores, cohort: Cohort, member: ClientData | Non
     client = receipt.client
     if receipt.key != keys.update(cohort.run_id, cohort.round, client):
         raise UpdateForAnotherRound(f"the receipt refers to {receipt.key}", client=client)
-    if member is not None and receipt.num_examples != member.num_examples:
+    if member is not None and not member.may_have(receipt.num_examples):
         raise WrongNumExamples(
             f"num_examples is {receipt.num_examples}, but the data index has {member.num_examples}", client=client
         )

@@ -166,7 +166,7 @@ class Records:
                 wrong = "is accepted twice"
             elif member is None and not is_remote(receipt.kind):
                 wrong = "is not in the cohort"
-            elif member is not None and receipt.num_examples != member.num_examples:
+            elif member is not None and not member.may_have(receipt.num_examples):
                 wrong = f"has {receipt.num_examples} examples: its cohort says {member.num_examples}"
             elif member is None and receipt.num_examples > run.input.max_device_examples:
                 wrong = f"has {receipt.num_examples} examples: a device may have {run.input.max_device_examples}"

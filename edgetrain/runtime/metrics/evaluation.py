@@ -10,6 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import METRICS, ClientEvaluation, Kind, MetricSpread, TaskSpec, metric_of
+from edgetrain.contracts.trainers import EXAMPLES
 from edgetrain.detection.anchors import ssd_anchors
 from edgetrain.detection.centres import detector_of, read_answer
 from edgetrain.detection.detections import Detection, detections_of
@@ -92,7 +93,8 @@ def evaluated(
 ) -> dict[str, float]:
     """Return the metrics of a trainer's `evaluate`, if it has one. For the errors see `evaluate`."""
     own = program.evaluate(weights, x, y)
-    _check_loss(program.spec, own.get("loss", 0.0), len(x))
+    if examples := int(own.get(EXAMPLES, len(x))):
+        _check_loss(program.spec, own.get("loss", 0.0), examples)
     return own
 
 

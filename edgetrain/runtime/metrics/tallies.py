@@ -14,7 +14,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import limits
-from edgetrain.contracts import TaskSpec
+from edgetrain.contracts import TaskSpec, trainers
 from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
 from edgetrain.contracts.quality import Findings
 from edgetrain.detection.findings import findings_of
@@ -89,21 +89,22 @@ def tally_of(
         ModelDiverged: the loss or an answer is not finite, or is too large for a tally.
     """
     layout = _layout_of(program.spec, constant_box)
-    tally = np.zeros(layout.size, np.int64)
-    if not len(x):
+    tally, examples = np.zeros(layout.size, np.int64), len(x)
+    if not examples:
         return tally
     if isinstance(program, SelfTrainingProgram):
         own = evaluated(program, weights, x, y)
+        examples = int(own.get(trainers.EXAMPLES, examples))
         with closing(predicted(program, weights, x, y, for_loss="loss" not in own)) as pieces:
             for piece in pieces:
                 _count(tally, layout, Sample(program.spec, piece), own)
-        tally[ROWS] = rows = int(tally[ROWS]) if program.spec.predicts else len(x)
+        tally[ROWS] = rows = int(tally[ROWS]) if program.spec.predicts else examples
         for part, place in layout.places():
             if part.name in own and rows:
                 tally[place] = counted_mean(own[part.name], rows)
     elif (found := tested(program, weights, x, y)) is not None:
         _count(tally, layout, Sample(program.spec, found, program.measure))
-    tally[EXAMPLES] = len(x) if tally[ROWS] else 0
+    tally[EXAMPLES] = examples if tally[ROWS] else 0
     return tally
 
 
@@ -156,6 +157,16 @@ def metrics_on(
     if not program.spec.reads_own_data:
         return evaluate(program, weights, x, y, only_defined=only_defined)
     return metrics_of(program.spec, tally_of(program, weights, x, y), only_defined=only_defined)
+
+
+def counted_metrics(
+    program: Program, weights: Mapping[str, npt.NDArray[np.float32]], x: Inputs, y: Mapping[str, Array]
+) -> tuple[dict[str, float], int]:
+    """Return a model's defined metrics as `metrics_on` does, and the number of test examples, which a trainer may count itself."""
+    if not program.spec.counts_own_data:
+        return metrics_on(program, weights, x, y, only_defined=True), len(x)
+    tally = tally_of(program, weights, x, y)
+    return metrics_of(program.spec, tally, only_defined=True), examples_of(tally)
 
 
 def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> str | None:

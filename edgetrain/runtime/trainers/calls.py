@@ -45,6 +45,7 @@ def blamed(
     except (Exception, SystemExit) as error:
         text = " ".join((error.msg if isinstance(error, SyntaxError) else str(error)).split())
         reason = f"{type(error).__name__}: {text}" if text else type(error).__name__
+        reason += "".join(f" ({' '.join(note.split())})" for note in getattr(error, "__notes__", ()))
         if isinstance(error, ModuleNotFoundError):
             reason += " (install it where the trainer runs; for a site's job, add it to `requirements` in the policy)"
         if IN_TEXT.search(reason):

@@ -88,7 +88,7 @@ def remarks_on_files(folder: Path, sources: Mapping[str, bytes], named: Collecti
             f"The code names {', '.join(names)} in its folder, which clients do not get. If they need that, and it is not data, list it: "
             f"files = {json.dumps(names)}."
         )
-    if named and not any(b"__file__" in source for source in sources.values()):
+    if named and not any(word in source for source in sources.values() for word in (b"__file__", b"run_config=")):
         yield "Clients have the listed files in Path(__file__).parent, which the code does not use. They are not in the current folder."
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
-from edgetrain.contracts.trainers import DP_SGD, TrainerSpec
+from edgetrain.contracts.trainers import DP_SGD, EXAMPLES, TrainerSpec
 from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, ProgramInvalid, TaskInvalid, TrainingFailed
 from edgetrain.federated.privacy.example_settings import uncovered
 from edgetrain.runtime.optimizers import Optimizer
@@ -29,6 +29,7 @@ from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
+from edgetrain.runtime.trainers.supplied import complete, examples_in
 from edgetrain.support.delivery import NO_FILES, Delivery
 
 #: Seeds are below this, which every framework accepts.
@@ -119,6 +120,7 @@ class TrainerProgram:
         given = dict(arguments[0])  # the code may remove entries
         with self._calling("train", arguments, TrainingFailed, seed) as train:
             returned, declared = call_train(lambda: train(**{name: offered[name] for name in takes}), settings)
+            examples = examples_in("train", returned[1], least=1) if self._trainer.counts else None
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
             trained = self._frozen.removed(trained, given)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
@@ -128,10 +130,10 @@ class TrainerProgram:
                 _check_used(takes, batches, correct, mu, correction)
                 if self._trainer.uses_sgd and not steps:
                     raise Misused('uses_sgd is set, but the number of steps is unknown: return weights, {"steps": ...}')
-        return Outcome(weights, loss, steps, batches.stopped, notes)
+        return Outcome(weights, loss, steps, batches.stopped, notes, examples)
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
-        """Call the user's `evaluate`, if it has one, and return its metrics. They may be NaN.
+        """Call the user's `evaluate`, if it has one, and return its metrics, which may be NaN; and `EXAMPLES`, if it counts them.
 
         Raises:
             DataInvalid: the examples or the weights do not match `spec`.
@@ -140,8 +142,10 @@ class TrainerProgram:
         if not self.spec.evaluated:
             return {}
         with self._calling("evaluate", self._arguments(weights, x, y), TaskInvalid) as evaluate:
-            returned = evaluate()
-            return {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
+            returned = evaluate(round=x.round) if self._trainer.counts and isinstance(x, OwnData) else evaluate()
+            counted = {EXAMPLES: examples_in("evaluate", returned, least=0)} if self._trainer.counts else {}
+            own = {name: _number("evaluate", name, returned[name]) for name in _metrics_in(returned, self.spec)}
+            return {**own, **counted}
 
     def predict(
         self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array], *, for_loss: bool
@@ -162,6 +166,7 @@ class TrainerProgram:
         with ExitStack() as stack:
             with blamed("its import", None, self._files, kind):
                 module = stack.enter_context(anew(self._code))
+                complete(module)
             yield module
 
     @contextmanager

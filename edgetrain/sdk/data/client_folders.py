@@ -127,7 +127,9 @@ def store_folders(
     dataset_id = dataset_id_of(task, source, digests)
     clients, tests = (
         tuple(
-            store_part(data, key_of(task, dataset_id, client), client, part.encoded(), len(part))
+            store_part(data, key_of(task, dataset_id, client), client, part.encoded(), len(part)).model_copy(
+                update={"is_counted": not built.spec.counts_own_data}
+            )
             for client, part in split.items()
         )
         for key_of, split in parts.items()

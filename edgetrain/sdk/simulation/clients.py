@@ -125,8 +125,8 @@ def training(
                     tell(note, f"At a client in round {cohort.round}")
             are_short = seconds < SHORT_SECONDS * len(batches)
 
-        def measure(run: RunRecord, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
-            each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, model)
+        def measure(run: RunRecord, number: int, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
+            each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, number, model)
             return list(pool.map(each, tests))
 
         yield train, measure
@@ -153,8 +153,12 @@ def _naming_deaths() -> Iterator[None]:
         ) from error
 
 
-def _measure(folder: Path, is_private: bool, run: RunRecord, model: ModelPointer, test: ClientData) -> Tally:
-    return tally_of_client(folder_stores(folder, MemoryStateTable(), is_private=is_private), PROGRAMS, run, model, test)
+def _measure(
+    folder: Path, is_private: bool, run: RunRecord, number: int, model: ModelPointer, test: ClientData
+) -> Tally:
+    return tally_of_client(
+        folder_stores(folder, MemoryStateTable(), is_private=is_private), PROGRAMS, run, number, model, test
+    )
 
 
 def _train(

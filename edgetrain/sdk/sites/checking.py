@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Final
 
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.datasets.one_client import ClientExamples, described_task
@@ -20,6 +21,11 @@ from edgetrain.site.places import OpenData, as_placed
 from edgetrain.site.plain_words import policy_words
 from edgetrain.tasks.files.trainer_file import code_of
 from edgetrain.text.folders import files_below
+
+COUNTED_LATER: Final = (
+    "The data were not read: the task's ClientApp loads them when it trains. min_examples and min_group are compared with the numbers "
+    "that it reports, before anything leaves"
+)
 
 
 def allowed_code(policy: SitePolicy, specs: Mapping[str, TaskSpec | None], files: Sequence[Path]) -> dict[str, Code]:
@@ -75,7 +81,9 @@ def check_task(
         unread = "The task has no program yet, so the data were only read as tables"
     else:
         unread = f"The data were not read, because the task's code does that: allow it, and repeat this with --code {spec.trainer.file}"
-    if examples is None:
+    if spec is not None and spec.counts_own_data:
+        notes.insert(0, COUNTED_LATER)
+    elif examples is None:
         notes.insert(0, unread)
     else:
         if examples.people < rules.min_examples:
@@ -106,7 +114,7 @@ def _examples(folder: Path, site: str, rules: TaskPolicy, spec: TaskSpec, code: 
     """Return the examples, or None if only code that is not at hand can read them."""
     if not spec.reads_own_data:
         return read_examples(folder, spec, site, rules.read)
-    if code is not None:
+    if code is not None and not spec.counts_own_data:
         return read_by_trainer(folder, load_program(code.archive(), spec, code.delivery), site, rules.read)
     check_own_settings(rules.read)
     if not any(files_below(folder)):

@@ -50,6 +50,7 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         predicts=task.predicts,
         frozen=part,
         reads=task.reads_own_data,
+        counts=task.counts_own_data,
     )
     tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items())
     _check_header(file, tensors)

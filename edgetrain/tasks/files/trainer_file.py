@@ -23,6 +23,7 @@ from edgetrain.runtime.trainers.frozen_weights import frozen_names
 from edgetrain.runtime.trainers.named_files import check_executed
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
 from edgetrain.runtime.trainers.reading import read_parameters
+from edgetrain.runtime.trainers.supplied import complete
 from edgetrain.tables import Columns
 from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask
@@ -135,11 +136,13 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path} has no function {missing[0]}: expected {', '.join(FUNCTIONS)} or predict (docs/own_trainer.md), or a Keras `model`"
         )
+    supplied = complete(module)
     code, reads = code_of(full), _has_read(module)
     mentions = Mentions.of(code.files.values())
     predicts = has_predict(defined, mentions, path, reads=reads)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         _check_call(module, "initial_weights", ())
+        supplied.check(module, full.parent, code.named)
         if reads:
             read_parameters(module.read)
         if callable(defined.get("evaluate")):
@@ -189,6 +192,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "folder": full.parent,
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
+        "counts_own_data": supplied.read is not None,
         "statistics": statistics_of(defined),
         "frozen": _frozen(defined.get("frozen", ()), path),
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
