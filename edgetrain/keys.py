@@ -159,6 +159,11 @@ TEMPLATE_FILE: Final = "model.template"
 DETECTOR_FILE: Final = "detector.json"
 LICENSE_FILE: Final = "LICENSE"
 SELF_TEST_FILE: Final = "self_test.json"
+#: In a download: all weights of a trainer, in their own types.
+STATE_DICT_FILE: Final = "state_dict.safetensors"
+#: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
+ONNX_FILE: Final = "model.onnx"
+ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the picture of a detector's self-test
 
 
@@ -215,6 +220,11 @@ def served_pointer(task: str) -> str:
 
 def model_file(task: str, version: int, name: str) -> str:
     return f"models/{task}/{version:06d}/{name}"
+
+
+def attached_file(task: str, version: int, sha256: str, name: str) -> str:
+    """Return the key of a file that a version's `ONNX_SPEC_FILE` names."""
+    return model_file(task, version, f"attached/{sha256}/{name}")
 
 
 #: What SageMaker writes: checkpoints and the output of jobs. S3 deletes it after a month; published versions stay.

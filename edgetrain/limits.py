@@ -118,6 +118,7 @@ SERVING_SECONDS: Final = 20  # waiting and processing of one request; less than 
 SERVING_REQUESTS: Final = 32  # in progress at once; further requests are asked to retry
 # A model's size times the number of its interpreters. Each needs about six times the model's size in memory.
 SERVING_MODEL_BYTES: Final = 320 * MIB
+ONNX_BYTES: Final = 512 * MIB  # of a trainer's model at an endpoint
 
 # The API. Rates are requests a second over all callers; a burst is the number that may arrive at once.
 API_RATE: Final = 100

@@ -88,7 +88,7 @@ CODES: Final[dict[str, Meaning]] = {
     "not_an_admin": Meaning(FORBIDDEN, "The caller is not an administrator (`edgetrain users admin NAME`)."),
     "not_an_operator": Meaning(FORBIDDEN, "The caller is not an operator (`edgetrain users operator NAME`)."),
     "not_a_detector": Meaning(
-        CONFLICT, "The task is not a detector, or the version has no `model.tflite` that could be run."
+        CONFLICT, "The task is not a detector, or the version has no model that could be run there."
     ),
     "worse_than_constant": Meaning(CONFLICT, "The detector does not beat a constant box, and `force` is not set."),
     "promotion_not_found": Meaning(NOT_FOUND, "The task has no promotion with this id."),

@@ -29,7 +29,7 @@ LOADED_SHARE: Final = 3
 #: The files of a version that a container may read. Its weights are not among them.
 READ_FILES: Final = (
     *(keys.MANIFEST_FILE, keys.MODEL_FILE, keys.SPEC_FILE, keys.DETECTOR_FILE),
-    *(keys.SELF_TEST_FILE, keys.GOLDEN_FILE),
+    *(keys.SELF_TEST_FILE, keys.GOLDEN_FILE, keys.ONNX_FILE, keys.ONNX_SPEC_FILE),
 )
 
 

@@ -81,6 +81,15 @@ def _uncovered(run: Draft) -> str:
     return str(run.spec and uncovered_task(run.spec))
 
 
+def _without_model_to_promote(run: Draft) -> str:
+    if run.spec is None or run.spec.trainer is None:
+        return f"promote: expected none, because the versions of task {run.input.task!r} have no model.tflite to serve"
+    return (
+        f"promote is set, but {_trainer(run)}, whose export functions do not run: leave it out, let export(weights, folder) write "
+        f"model.onnx, and run `edgetrain models promote {run.spec.trainer.file}` afterwards"
+    )
+
+
 def _local_statistics_of_trainer(run: Draft) -> str:
     why = "norm_statistics is 'local'" if run.input.privacy is None else "a private run sends no statistics"
     statistics = () if run.spec is None else run.spec.statistics
@@ -160,10 +169,8 @@ CONFLICTS: Final = (
     Conflict(
         PROMOTE,
         _of_task("a task without `model.tflite`, such as one with a trainer", lambda spec: not spec.frozen),
-        "endpoints run only `model.tflite`",
-        lambda run: (
-            f"promote: expected none, because the versions of task {run.input.task!r} have no model.tflite to serve"
-        ),
+        "the run compares only a `model.tflite` with the live version",
+        _without_model_to_promote,
     ),
     Conflict(
         SITES,

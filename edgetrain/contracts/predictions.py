@@ -4,7 +4,7 @@ from typing import Any, Final, Literal
 
 from pydantic import Field
 
-from edgetrain.contracts.base import Contract, Identifier, optional
+from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
 from edgetrain.contracts.tasks import Kind
 
 #: The key of `preprocessing` that is set if examples have the shape of pictures, but were arrays: their pixels' scale is unknown.
@@ -41,6 +41,22 @@ class ModelInterface(Contract):
     most_instances: int = Field(ge=1, description="In one request.")
 
 
+class OnnxSpec(Contract):
+    """`onnx.json`: how to run the `model.onnx` that a trainer's `export` has written.
+
+    The answer is the graph's `output`: logits, unless they `are_probabilities` or predicted numbers. With `classes_first` the classes are
+    before the steps. `largest_tensor` is an estimate, in bytes. `files` are the model and its self-test, once they are attached.
+    """
+
+    format: Literal[1] = 1
+    interface: ModelInterface
+    output: str
+    classes_first: bool
+    are_probabilities: bool
+    largest_tensor: int = Field(ge=0)
+    files: tuple[FileEntry, ...] = ()
+
+
 class FoundObject(Contract):
     """An object in a picture."""
 
@@ -71,7 +87,7 @@ class PredictionsReply(Contract):
 
 
 class SelfTest(Contract):
-    """`self_test.json`: a made-up input of `model.tflite`, and the answer that it gave when the version was published.
+    """`self_test.json`: a made-up input of a version's model, and the answer that it gave when the version was published.
 
     `input` is repeated until it fills the model's input. `answer` has every `every`-th number of the model's `output`, from the first.
     Machines round differently, so each may be off by `tolerance`.

@@ -93,7 +93,15 @@ def is_inside(path: str) -> bool:
 
 def without_keras(task: str) -> str:
     """Return the sentence for a request that needs a Keras model, or a file that is made of one."""
-    return f"task {task} has its own trainer, and no Keras model: load weights.safetensors, or `result.weights`, in your own code"
+    return f"task {task} has its own trainer, and no Keras model: load state_dict.safetensors, or `result.state_dict()`, in your own code"
+
+
+def without_onnx(what: str, then: str) -> str:
+    """Return the sentence for a request to run `what`, a trainer's result that has no `model.onnx`. `then` is the next step."""
+    return (
+        f"{what} has its own trainer, and no model.onnx to run: give the trainer an export(weights, folder) that writes model.onnx, "
+        f"and {then} (docs/own_trainer.md)"
+    )
 
 
 def without_central(task: str) -> str:

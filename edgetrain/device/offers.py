@@ -82,7 +82,7 @@ def wanted_files(manifest: Manifest) -> tuple[FileEntry, ...]:
     Raises:
         ReleaseRefused: the version cannot be run, is too large, or has an invalid file name.
     """
-    if (why := unusable(manifest)) is not None:
+    if (why := unusable(manifest, on_devices=True)) is not None:
         raise ReleaseRefused(why)
     wanted = {*needed_files(manifest), keys.LICENSE_FILE}
     entries = {entry.name: entry for entry in manifest.files if entry.name in wanted}

@@ -90,6 +90,12 @@ def probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
     return np.asarray(shares / shares.sum(-1, keepdims=True))
 
 
+def with_both_classes(kind: Kind, given: npt.NDArray[Any]) -> Float64:
+    """Return a model's own probabilities. A single one of classes is that of the second."""
+    wide = given.astype(np.float64).clip(0, 1)
+    return np.concatenate([1 - wide, wide], -1) if kind == "classification" and wide.shape[-1] == 1 else wide
+
+
 def best_scores(detections: Sequence[Sequence[Detection]], classes: int) -> Float64:
     """Return the score of each class's best object in each picture; 0 if there is none."""
     scores = np.zeros((len(detections), classes))

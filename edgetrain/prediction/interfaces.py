@@ -2,12 +2,14 @@
 
 import json
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from edgetrain import limits
+from edgetrain import keys, limits
 from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
 from edgetrain.contracts.predictions import FROM_ARRAYS, InputColumn, ModelInterface, Takes
+from edgetrain.errors import DataInvalid
+from edgetrain.prediction.versions import attached_onnx
 
 PICTURE_RANK: Final = 3
 CHANNELS: Final = (1, 3)
@@ -42,9 +44,28 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         x_range=spec.preprocessing.get(X_RANGE),
         example={"rows": {entry["name"]: _example(entry) for entry in entries}, "pictures": PICTURE}.get(takes),
         most_instances=min(
-            limits.MAX_INSTANCES if takes == "pictures" else limits.PREDICTION_ROWS, _fitting(labels, spec.steps)
+            limits.MAX_INSTANCES if takes == "pictures" else limits.PREDICTION_ROWS,
+            max(_fitting(labels, spec.steps), 1),
         ),
     )
+
+
+def served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
+    """Return the interface of a version that has been promoted. That of a trainer's is stored with its `model.onnx`; `get` reads a key.
+
+    Raises:
+        DataInvalid: that record is missing or damaged.
+    """
+    if isinstance(spec, DetectorSpec) or spec.trainer is None:
+        return interface_of(spec)
+    if (found := attached_onnx(spec.task, version, get)) is None:
+        raise DataInvalid(f"version {version} of task {spec.task!r} is promoted, but has no {keys.ONNX_SPEC_FILE}")
+    return found[0].interface
+
+
+def answer_fits(interface: ModelInterface) -> bool:
+    """Return whether a reply has room for one answer."""
+    return _fitting(interface.labels, interface.steps) > 0
 
 
 def is_like_picture(shape: Sequence[int]) -> bool:
@@ -105,4 +126,4 @@ def _fitting(labels: Sequence[str], steps: Sequence[int]) -> int:
     """Return how many answers fit into a reply."""
     names = [len(json.dumps(label)) + 2 for label in labels]
     step = NUMBER_BYTES * len(names) + (max(names, default=0) if steps else sum(names))
-    return max((limits.PREDICTION_BYTES - NOTE_BYTES) // (FIELD_BYTES + sum(names) + math.prod(steps) * step), 1)
+    return (limits.PREDICTION_BYTES - NOTE_BYTES) // (FIELD_BYTES + sum(names) + math.prod(steps) * step)

@@ -10,6 +10,7 @@ from edgetrain.contracts import X_RANGE, TaskSpec
 from edgetrain.contracts.predictions import SelfTest
 from edgetrain.detection.centres import BOXES
 from edgetrain.errors import DataInvalid
+from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.runtime.frozen_model import LOGITS, Array, FrozenModel
 
 #: The numbers of a test's input, and the most of its answer. It is a prime, so that the rows of a picture differ.
@@ -33,12 +34,16 @@ def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | 
     # A detector's logits jump where two neighbours are almost equal, so machines may disagree on them.
     output = loaded.output(BOXES if spec.kind == "detection" else LOGITS)
     bounds = (0, 255) if spec.kind == "detection" else spec.preprocessing.get(X_RANGE)
-    if (found := first_answer(loaded, output, bounds)) is None:
-        return None
+    found = first_answer(loaded, output, bounds)
+    return None if found is None else self_test_with(found, output, spec.x.size, share)
+
+
+def self_test_with(found: tuple[Array, Array], output: str, size: int, share: float = SHARE) -> bytes:
+    """Return the `self_test.json` for what `first_answer` has found. An example has `size` numbers."""
     numbers, answer = found
     every = math.ceil(len(answer) / NUMBERS)
     test = SelfTest(
-        input=numbers[: spec.x.size].tolist(),
+        input=numbers[:size].tolist(),
         output=output,
         every=every,
         answer=tuple(float(f"{number:.6g}") for number in answer[::every]),
@@ -47,7 +52,9 @@ def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | 
     return test.model_dump_json().encode()
 
 
-def first_answer(model: FrozenModel, output: str, bounds: Sequence[float] | None) -> tuple[Array, Array] | None:
+def first_answer(
+    model: FrozenModel | OnnxModel, output: str, bounds: Sequence[float] | None
+) -> tuple[Array, Array] | None:
     """Return the first of some made-up inputs to which a model has a finite answer, and that answer."""
     low, high = bounds or (-math.inf, math.inf)
     shares = (np.arange(NUMBERS) * 97 % NUMBERS + 1) / 256

@@ -4,18 +4,19 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import numpy as np
 import numpy.typing as npt
 from pydantic import ValidationError
 
 from edgetrain import keys
-from edgetrain.contracts import TABLE_COLUMNS, TaskSpec
-from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.contracts import TABLE_COLUMNS, Contract, TaskSpec
+from edgetrain.contracts.predictions import ModelInterface, OnnxSpec
 from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, ProgramInvalid
-from edgetrain.prediction.answers import Answers, best_scores, probabilities
+from edgetrain.prediction.answers import Answers, best_scores, probabilities, with_both_classes
 from edgetrain.prediction.interfaces import interface_of
+from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.prediction.refusals import as_input_invalid, in_request, not_taken
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.examples import checked_inputs
@@ -26,6 +27,7 @@ from edgetrain.text.option_words import Words, as_flag, worded
 from edgetrain.text.remarks import Remarks
 
 Array = npt.NDArray[Any]
+Spec = TypeVar("Spec", bound=Contract)
 #: A file's bytes from anybody, a trusted file, or uint8 [height, width, 3].
 PictureLike = bytes | Path | Array
 Inputs = Table | Array | Sequence[PictureLike]
@@ -36,31 +38,40 @@ HUGE: Final = 1e15
 class Predictor:
     """A published version of any task. Not thread-safe.
 
-    `detector` is set if it finds objects, and `form` if it takes rows.
+    `detector` is set if it finds objects, and `form` if it takes rows. Other models answer with their `output`.
     """
 
     def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
-        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`. For `delegate` see `FrozenModel`.
+        """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`; for a trainer, `model.onnx`.
+
+        For `delegate` see `FrozenModel`.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
         """
         self.form: Form | None = None
+        self.model: FrozenModel | OnnxModel
+        self._onnx: OnnxSpec | None = None
         self.detector = Detector(folder, threads, delegate) if (folder / keys.DETECTOR_FILE).exists() else None
         if self.detector is not None:
             self.interface, self.model = interface_of(self.detector.spec), self.detector.model
             return
-        spec = _read_spec(folder / keys.SPEC_FILE)
+        spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
         if spec.kind == "detection":
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
-        self.interface, self.model = (
-            interface_of(spec),
-            FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate),
-        )
-        if math.prod(self.model.shape) != spec.x.size:
-            raise ProgramInvalid(
-                f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, as {keys.SPEC_FILE} says"
-            )
+        if spec.trainer is None:
+            self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
+            self.interface, self.output = interface_of(spec), self.model.output(LOGITS)
+            if math.prod(self.model.shape) != spec.x.size:
+                raise ProgramInvalid(
+                    f"{keys.MODEL_FILE} takes {[*self.model.shape]} numbers: expected {[*spec.x.shape]}, as {keys.SPEC_FILE} says"
+                )
+        elif delegate is not None:
+            raise ProgramInvalid(f"a delegate runs {keys.MODEL_FILE}, which a trainer's version lacks: leave it out")
+        else:
+            self._onnx = _read_spec(folder / keys.ONNX_SPEC_FILE, OnnxSpec)
+            self.interface, self.output = self._onnx.interface, self._onnx.output
+            self.model = OnnxModel(folder / keys.ONNX_FILE, threads, shape=self.interface.shape)
         if TABLE_COLUMNS in spec.preprocessing:
             self.form = Form.of_spec(spec)[0]
 
@@ -92,16 +103,23 @@ class Predictor:
         )
         return Answers(self.interface, best_scores(found, len(self.interface.labels)), found)
 
+    def largest_tensor(self) -> int:
+        """Return the bytes of the model's largest intermediate result, or of a larger weight."""
+        if isinstance(self.model, FrozenModel):
+            return self.model.largest_tensor()
+        return 0 if self._onnx is None else self._onnx.largest_tensor
+
     def _answers(self, examples: "Encoded") -> Answers:
         """Run the model on each example."""
-        interface, output, x = self.interface, self.model.output(LOGITS), examples.x
+        interface, onnx, x = self.interface, self._onnx, examples.x
         outputs = []
         for row in range(len(x)):
             try:
-                outputs.append(self.model.run(x[row], output))
+                outputs.append(self.model.run(x[row], self.output))
             except DataInvalid as error:
                 raise InputInvalid(f"{examples.row(row)}: {error}") from error
-        raw = np.stack(outputs).reshape(len(x), *interface.steps, -1)
+        raw = np.stack(outputs)
+        raw = (np.moveaxis(raw, 1, -1) if onnx and onnx.classes_first else raw).reshape(len(x), *interface.steps, -1)
         if not (finite := np.isfinite(raw).reshape(len(x), -1).all(1)).all():
             row = int(finite.argmin())
             if np.abs(x[row]).max() > HUGE:
@@ -110,8 +128,10 @@ class Predictor:
         is_one_class = interface.kind == "classification" and len(interface.labels) == 1
         if interface.kind == "regression":
             values = raw.astype(np.float64)
+        elif is_one_class:
+            values = np.ones(raw.shape)
         else:
-            values = np.ones(raw.shape) if is_one_class else probabilities(interface.kind, raw)
+            values = (with_both_classes if onnx and onnx.are_probabilities else probabilities)(interface.kind, raw)
         if interface.labels and values.shape[-1] != len(interface.labels):
             raise ProgramInvalid(f"the model answers with {raw.shape[-1]} numbers: expected {len(interface.labels)}")
         return Answers(interface, values)
@@ -196,9 +216,9 @@ def _name(picture: PictureLike, row: int) -> str:
     return str(picture) if isinstance(picture, Path) else f"the input, row {row}"
 
 
-def _read_spec(file: Path) -> TaskSpec:
+def _read_spec(file: Path, kind: type[Spec]) -> Spec:
     try:
-        return TaskSpec.model_validate_json(file.read_bytes())
+        return kind.model_validate_json(file.read_bytes())
     except OSError as error:
         raise ProgramInvalid(f"{file} cannot be read: {error.strerror}: expected a model's description") from error
     except ValidationError as error:

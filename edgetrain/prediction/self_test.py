@@ -15,9 +15,10 @@ from edgetrain.contracts import GoldenTest
 from edgetrain.contracts.predictions import SelfTest
 from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, PictureInvalid, ProgramInvalid, SelfTestFailed
 from edgetrain.prediction.made_up_inputs import first_answer
+from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.prediction.predictor import Array, Predictor
 from edgetrain.runtime.detector import Detector
-from edgetrain.runtime.frozen_model import LOGITS, FrozenModel
+from edgetrain.runtime.frozen_model import FrozenModel
 
 Row = Sequence[int | float]
 
@@ -62,7 +63,7 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
             _check_detections(predictor.detector, _picture(folder / golden.picture), golden)
         elif predictor.detector is not None:
             predictor.detector.detect(np.full(predictor.interface.shape, 127, np.uint8))
-        elif (found := first_answer(model, model.output(LOGITS), predictor.interface.x_range)) is None:
+        elif (found := first_answer(model, predictor.output, predictor.interface.x_range)) is None:
             raise SelfTestFailed("the self-test failed: the model's answers are not finite")
         else:
             predictor.predict(np.resize(found[0], (1, *predictor.interface.shape)))
@@ -73,7 +74,7 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
     return predictor
 
 
-def _check_answer(model: FrozenModel, test: SelfTest) -> None:
+def _check_answer(model: FrozenModel | OnnxModel, test: SelfTest) -> None:
     if test.output not in model.outputs:
         raise SelfTestFailed(f"the self-test failed: the model has no output {test.output!r}")
     answer = model.run(np.resize(np.array(test.input), model.shape), test.output).ravel()[:: test.every]

@@ -1,9 +1,44 @@
 """Which published versions can be used, and which of their files that takes. This module does not import NumPy."""
 
+import hashlib
+from collections.abc import Callable
+
+from pydantic import ValidationError
+
 from edgetrain import keys
-from edgetrain.contracts import Manifest
-from edgetrain.contracts.trainers import without_keras
-from edgetrain.errors import ModelNotFound
+from edgetrain.contracts import FileEntry, Manifest
+from edgetrain.contracts.predictions import OnnxSpec
+from edgetrain.contracts.trainers import without_onnx
+from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
+
+
+def has_trainer(manifest: Manifest) -> bool:
+    """Return whether a version was trained by a task's own code."""
+    return keys.TRAINER_FILE in _names(manifest)
+
+
+def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple[OnnxSpec, FileEntry] | None:
+    """Return the record of a version's `model.onnx` with its own entry, or None if none is attached. `get` reads a key.
+
+    Raises:
+        DataInvalid: it is damaged.
+    """
+    key = keys.model_file(task, version, keys.ONNX_SPEC_FILE)
+    try:
+        record = OnnxSpec.model_validate_json(body := get(key))
+    except ObjectNotFound:
+        return None
+    except ValidationError as error:
+        raise DataInvalid(f"{key} is damaged, or of a later release: {error.errors()[0]['msg']}") from error
+    return record, FileEntry(name=keys.ONNX_SPEC_FILE, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+
+
+def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
+    """Return a stored manifest with the files that were attached to its version later. Raises as `attached_onnx` does."""
+    found = attached_onnx(manifest.task, manifest.version, get) if has_trainer(manifest) else None
+    if found is None:
+        return manifest
+    return manifest.model_copy(update={"files": (*manifest.files, *found[0].files, found[1])})
 
 
 def is_detector(manifest: Manifest) -> bool:
@@ -13,28 +48,35 @@ def is_detector(manifest: Manifest) -> bool:
 
 def needed_files(manifest: Manifest) -> list[str]:
     """Return the files from which a predictor is loaded and tested."""
+    if has_trainer(manifest):
+        return [keys.ONNX_FILE, keys.SPEC_FILE, keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE]
     described = keys.DETECTOR_FILE if is_detector(manifest) else keys.SPEC_FILE
     tests = [keys.SELF_TEST_FILE] if keys.SELF_TEST_FILE in _names(manifest) else []
     return [keys.MODEL_FILE, described, *tests, *([manifest.golden.picture] if manifest.golden else [])]
 
 
-def unusable(manifest: Manifest) -> str | None:
-    """Return why endpoints and devices cannot run a version, or None."""
-    names = _names(manifest)
-    if keys.TRAINER_FILE in names:
-        return without_keras(manifest.task)
+def unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
+    """Return why endpoints, or devices, cannot run a version, or None. For endpoints, `manifest` is that of `with_onnx`."""
+    names, version = _names(manifest), f"version {manifest.version} of task {manifest.task!r}"
+    if has_trainer(manifest) and on_devices:
+        return (
+            f"{version} has its own trainer, and only a {keys.MODEL_FILE} is rolled out, so devices keep their model: if its export "
+            f"writes {keys.ONNX_FILE}, promote it and ask the API, or copy its download to a device for `device run --model`"
+        )
+    if has_trainer(manifest) and keys.ONNX_FILE not in names:
+        return without_onnx(version, f"name its file: `edgetrain models promote FILE.py --version {manifest.version}`")
     if missing := [name for name in needed_files(manifest) if name not in names]:
-        return f"version {manifest.version} of task {manifest.task!r} has no {' and no '.join(missing)}, so it cannot be run"
+        return f"{version} has no {' and no '.join(missing)}, so it cannot be run"
     return None
 
 
-def check_usable(manifest: Manifest) -> None:
-    """Check that endpoints and devices can run a version.
+def check_usable(manifest: Manifest, *, on_devices: bool = False) -> None:
+    """Check that endpoints, or devices, can run a version.
 
     Raises:
         ModelNotFound: they cannot.
     """
-    if (why := unusable(manifest)) is not None:
+    if (why := unusable(manifest, on_devices=on_devices)) is not None:
         raise ModelNotFound(why)
 
 

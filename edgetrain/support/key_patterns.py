@@ -46,6 +46,7 @@ BASE_VERSIONS: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE,
 MANIFESTS: Final = f"models/*/{keys.MANIFEST_FILE}"
 DETECTORS: Final = f"models/*/{keys.DETECTOR_FILE}"
 VERSION_SPECS: Final = f"models/*/{keys.SPEC_FILE}"
+ONNX_SPECS: Final = f"models/*/{keys.ONNX_SPEC_FILE}"
 PROGRAM_POINTERS: Final = keys.program_pointer("*")
 PROGRAM_SPECS: Final = f"{keys.PROGRAMS_PREFIX}*/{keys.SPEC_FILE}"
 SERVED: Final = keys.served_pointer("*")

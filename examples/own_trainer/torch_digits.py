@@ -41,6 +41,12 @@ def evaluate(weights, x, y):
     return {"loss": nn.functional.cross_entropy(logits, y), "accuracy": (logits.argmax(1) == y).float().mean()}
 
 
+def export(weights, folder):
+    """Write the model that `edgetrain predict` and the endpoint run."""
+    net, example = network(weights).cpu().eval(), torch.zeros(1, *example_shape)
+    torch.onnx.export(net, (example,), folder / "model.onnx", output_names=["logits"], verbose=False)
+
+
 def load():
     """Return data for a simulation: 1,797 handwritten digits. Devices and sites have their own."""
     from sklearn.datasets import load_digits

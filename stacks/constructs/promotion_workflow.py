@@ -22,12 +22,12 @@ from edgetrain.cdk.storage import Storage
 from edgetrain.contracts import VersionPromotion
 from edgetrain.deployment.targets import Target
 from edgetrain.support.grants import Access, Objects
+from edgetrain.support.key_patterns import MANIFESTS, ONNX_SPECS
 from stacks.inference import Inference
 from stacks.references import weak
 
 STATE: Final = "ServeVersion"
 SERVED: Final = (keys.served_pointer("*"),)
-MANIFESTS: Final = f"models/*/{keys.MANIFEST_FILE}"
 
 
 class PromotionWorkflow(Construct):
@@ -46,7 +46,7 @@ class PromotionWorkflow(Construct):
     ) -> None:
         super().__init__(scope, construct_id)
         access = Access(
-            models=Objects(reads=(MANIFESTS, *SERVED), writes=SERVED),
+            models=Objects(reads=(MANIFESTS, ONNX_SPECS, *SERVED), writes=SERVED),
             endpoints=tuple(weak(endpoint.arn) for endpoint in (*inference.endpoints.values(), inference.shared)),
         )
         names = {task: weak(endpoint.name) for task, endpoint in inference.endpoints.items()}

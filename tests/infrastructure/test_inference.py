@@ -284,6 +284,8 @@ def test_the_shared_endpoint_reads_no_weights_and_no_programs(aws: Assembly) -> 
         "task.json",
         "detector.json",
         "self_test.json",
+        "model.onnx",
+        "onnx.json",
         "golden.jpg",
     ]
     assert reads == {f"${{ModelsBucket.Arn}}/models/*/{name}" for name in files}

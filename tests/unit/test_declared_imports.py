@@ -16,6 +16,8 @@ EXTRAS = {
     "edgetrain.cdk": {"deploy"},
     "edgetrain.cli": {"plots", "see"},
     "edgetrain.sdk.models.detr_weights": {"tasks"},
+    "edgetrain.prediction.onnx_model": {"serve"},
+    "edgetrain.sdk.models.exported_onnx": {"tasks"},
     "edgetrain.sdk.runs.history_plot": {"plots"},
     "edgetrain.sdk.simulation.clients": {"tasks"},
     "edgetrain.datasets": {"tasks"},

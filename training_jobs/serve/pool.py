@@ -80,7 +80,7 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
             raise SelfTestFailed(
                 f"{folder} has no {keys.DETECTOR_FILE} and no {keys.SPEC_FILE}: expected a published model"
             )
-        count, threads = interpreters_for(processors, sizes.get(keys.MODEL_FILE, 0))
+        count, threads = interpreters_for(processors, sizes.get(keys.MODEL_FILE) or sizes.get(keys.ONNX_FILE, 0))
         predictors = [load_tested(folder, golden, threads) for _ in range(count)]
-    each = PER_FILE_BYTE * sum(sizes.values()) + LARGEST_TENSORS * predictors[0].model.largest_tensor()
+    each = PER_FILE_BYTE * sum(sizes.values()) + LARGEST_TENSORS * predictors[0].largest_tensor()
     return PredictorPool(version, predictors, count * (each + INTERPRETER_BYTES))

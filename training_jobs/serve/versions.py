@@ -15,7 +15,7 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import GoldenTest, Manifest, ServedPointer
 from edgetrain.errors import DataInvalid, ObjectNotFound
-from edgetrain.prediction.versions import check_usable, needed_files
+from edgetrain.prediction.versions import check_usable, needed_files, with_onnx
 from edgetrain.stores.base import ObjectStore, find_record, parse_record, read_verified
 
 FIRST_VERSION: Final = 1
@@ -84,7 +84,7 @@ class Registry:
             return
         key = keys.model_file(version.task, version.number, keys.MANIFEST_FILE)
         manifest = parse_record(read_verified(self.store, key, version.manifest_sha256), key, Manifest)
-        check_usable(manifest)
+        check_usable(manifest := with_onnx(manifest, self.store.get))
         entries = {entry.name: entry for entry in manifest.files}
         with tempfile.TemporaryDirectory(prefix="edgetrain-model-") as folder:
             for name in needed_files(manifest):

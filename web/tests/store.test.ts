@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Api, ModelVersion } from "../src/api";
 import { canRun } from "../src/device/device";
-import { latestModel, sha256 } from "../src/device/store";
+import { DETECTOR, latestModel, sha256, storedVersion } from "../src/device/store";
 import { Failure } from "../src/failures";
 import { MODEL_BYTES } from "../src/limits";
 import { cases } from "./golden";
@@ -128,6 +128,13 @@ test("takes the newest version that is small enough for browsers", async () => {
 test("downloads nothing if all versions are too large", async () => {
   expect(await kindOf(latestModel(apiWithLargeModel([]), "objects", () => undefined))).toBe("model-too-large");
   expect(fetched).toEqual([]);
+});
+
+test("says that it cannot run a trainer's model, and keeps the one that it has", async () => {
+  await load();
+  const [kept, files] = [[...cache.files.keys()], [{ name: "model.onnx", url: `${AT}onnx`, sha256: "00", size: 1 }]];
+  expect(await kindOf(storedVersion("objects", 9, files, DETECTOR, () => undefined))).toBe("model-onnx");
+  expect([...cache.files.keys()]).toEqual(kept);
 });
 
 test("each detector has its own cache", async () => {

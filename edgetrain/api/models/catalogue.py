@@ -10,8 +10,10 @@ from edgetrain import keys
 from edgetrain.api.http import WHOLE, shown
 from edgetrain.api.ports import VersionStore
 from edgetrain.contracts import Contract, DetectorSpec, Manifest, ServedPointer, TaskSpec
+from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, RequestRefused
-from edgetrain.prediction.versions import check_usable
+from edgetrain.prediction.interfaces import served_interface
+from edgetrain.prediction.versions import check_usable, with_onnx
 
 Record = TypeVar("Record", bound=Contract)
 #: Number of cached manifests in a warm function; each has a few kilobytes.
@@ -65,13 +67,21 @@ class Catalogue:
         """
         return _record(Manifest, self.manifest_bytes(task, version), f"the manifest of {task}, version {version}")
 
+    def with_attached(self, task: str, version: int) -> Manifest:
+        """Return a version's manifest with the files that were attached later. Raises as `manifest` does."""
+        return with_onnx(self.manifest(task, version), self._stored)
+
+    def interface(self, task: str, version: int) -> ModelInterface:
+        """Return what a served version takes and answers. Raises as `description` does."""
+        return served_interface(self.description(task, version), version, self._stored)
+
     def usable(self, task: str, version: int) -> Manifest:
-        """Return the manifest of a version that endpoints or devices should run.
+        """Return the manifest of a version that endpoints should run.
 
         Raises:
-            RequestRefused: there is no such version, or it has no `model.tflite`.
+            RequestRefused: there is no such version, or it has no model that they run.
         """
-        manifest = self.manifest(task, version)
+        manifest = self.with_attached(task, version)
         try:
             check_usable(manifest)
         except ModelNotFound as error:

@@ -22,7 +22,7 @@ def download_model(
     """
     file = read_query(request, DownloadQuery).file
     task, version = request.path["task"], checked_version(request.path["version"])
-    files = catalogue.manifest(task, version).files
+    files = catalogue.with_attached(task, version).files
     if file is not None:
         files = tuple(entry for entry in files if entry.name == file)
         if not files:

@@ -30,7 +30,7 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
     page = rest[: query.limit]
     reply = Versions(
         task=task,
-        versions=tuple(_version(catalogue.manifest(task, version), sees_sites(request)) for version in page),
+        versions=tuple(_version(catalogue.with_attached(task, version), sees_sites(request)) for version in page),
         next=str(page[-1]) if len(rest) > query.limit else None,
     )
     return Response(200, reply, {"Cache-Control": REVALIDATE})

@@ -31,13 +31,16 @@ GET_LABELS: Final = Function(
     name="GetLabels",
     variables=(MODELS, "FIRST_VERSIONS", "FIRST_LABELS"),
     access=Access(
-        models=Objects(reads=(patterns.DETECTORS, patterns.VERSION_SPECS, patterns.SERVED), lists=(patterns.MODELS,))
+        models=Objects(
+            reads=(patterns.DETECTORS, patterns.VERSION_SPECS, patterns.ONNX_SPECS, patterns.SERVED),
+            lists=(patterns.MODELS,),
+        )
     ),
 )
 # It changes no endpoint itself: stacks/constructs/promotion_workflow.py.
 START_PROMOTION: Final = Function(
     name="StartPromotion",
-    access=Access(models=Objects(reads=(patterns.MANIFESTS, patterns.SERVED))),
+    access=Access(models=Objects(reads=(patterns.MANIFESTS, patterns.ONNX_SPECS, patterns.SERVED))),
     variables=(MODELS, "ENDPOINTS", "SHARED_ENDPOINT", "STATE_MACHINE_ARN"),
     executions=("StartExecution", "DescribeExecution"),
     machine="Promotion",
@@ -99,7 +102,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         query=queries.VersionsQuery,
         function=Function(
             variables=(MODELS,),
-            access=Access(models=Objects(reads=(patterns.MANIFESTS,), lists=(patterns.MODELS,))),
+            access=Access(models=Objects(reads=(patterns.MANIFESTS, patterns.ONNX_SPECS), lists=(patterns.MODELS,))),
         ),
     ),
     "DownloadModel": ApiRoute(

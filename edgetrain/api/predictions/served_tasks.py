@@ -10,7 +10,6 @@ from edgetrain.api.models.catalogue import Catalogue, checked_task
 from edgetrain.api.models.get_latest_model import unless_unchanged
 from edgetrain.api.predictions.messages import ServedTask, ServedTaskEntry, ServedTasks
 from edgetrain.errors import RequestRefused
-from edgetrain.prediction.interfaces import interface_of
 from edgetrain.stores.central.endpoints import not_promoted
 
 #: Tasks that are read at once; boto3 keeps ten connections.
@@ -54,4 +53,4 @@ def get_served_task(catalogue: Catalogue, first_versions: Mapping[str, int | Non
 
 
 def _described(catalogue: Catalogue, task: str, version: int) -> ServedTask:
-    return ServedTask(**{**dict(interface_of(catalogue.description(task, version))), "task": task, "version": version})
+    return ServedTask(**{**dict(catalogue.interface(task, version)), "task": task, "version": version})

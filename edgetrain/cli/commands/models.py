@@ -137,7 +137,10 @@ def download(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Download a version, and check every file against the manifest."""
+    """Download a version, and check every file against the manifest.
+
+    A task with its own trainer also gets state_dict.safetensors. Give the trainer's file, and its export writes the subfolder export.
+    """
     done = deployment.models.download(
         task, out, version=version, format=format_.value, client=client, pictures=pictures
     )

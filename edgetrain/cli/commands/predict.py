@@ -67,7 +67,9 @@ def predict(
         raise UsageError(f"--out {out} is the table itself: expected another file")
     rows = replace(options, csv=paths[0]) if options.given() else paths
     is_folder = folder.is_dir() and (
-        "/" in model or (folder / "model.tflite").is_file() or (folder / "models").is_dir()
+        "/" in model
+        or any((folder / name).is_file() for name in ("model.tflite", "task.json"))
+        or (folder / "models").is_dir()
     )
     if is_folder and version is not None:
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")

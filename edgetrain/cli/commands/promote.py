@@ -23,7 +23,8 @@ def promote(
 ) -> None:
     """Test a version of any task at its endpoint, and make it the live one. The endpoint stays available.
 
-    Choose an earlier version to roll back. A detector that does not beat a constant box is refused.
+    Choose an earlier version to roll back. A detector that does not beat a constant box is refused. For a task with its own trainer,
+    give its file: the model.onnx that its export writes is attached to the version, and served.
     """
     done = deployment.models.promote(task, version, force=force)
     if as_json:

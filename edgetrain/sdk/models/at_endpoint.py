@@ -18,7 +18,7 @@ from edgetrain.contracts import TABLE_COLUMNS, DetectorSpec, ServedPointer, Task
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid, ModelNotFound, RequestRefused, ServiceBusy
 from edgetrain.prediction.answers import Answers, answers_in
-from edgetrain.prediction.interfaces import interface_of
+from edgetrain.prediction.interfaces import served_interface
 from edgetrain.prediction.predictor import Array, Encoded, encoded
 from edgetrain.prediction.reading import NPY
 from edgetrain.sdk.models.inputs import inputs_of
@@ -60,7 +60,7 @@ def predict_at_endpoint(models: ObjectStore, endpoints: SageMakerEndpoints, task
     version = FIRST_VERSION if pointer is None else pointer.version
     for _ in range(ATTEMPTS):
         spec = served_description(models, task, version)
-        interface = interface_of(spec).model_copy(update={"task": task})
+        interface = served_interface(spec, version, models.get).model_copy(update={"task": task})
         form = Form.of_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
         parts = inputs_of(interface, form, data)
         examples = [encoded(interface, form, part.inputs, as_flag) for part in parts.parts]

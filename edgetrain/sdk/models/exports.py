@@ -6,8 +6,8 @@ Only a file of this machine is executed, never the code that is stored with a ve
 import inspect
 import json
 import tempfile
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
@@ -17,8 +17,9 @@ import safetensors.numpy
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest, TaskSpec
-from edgetrain.contracts.trainers import TrainerSpec
-from edgetrain.errors import TaskInvalid, UsageError
+from edgetrain.contracts.trainers import TrainerSpec, without_onnx
+from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
+from edgetrain.prediction.versions import has_trainer, with_onnx
 from edgetrain.runtime.trainers.arrays import Array, Float32, as_given
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
@@ -38,9 +39,10 @@ if TYPE_CHECKING:
     from edgetrain.sdk.session import Session
 
 Weights = Mapping[str, Float32]
-STATE_DICT_FILE: Final = "state_dict.safetensors"
 #: The folder for what `export` writes, and the list of those files, by which the next export finds them.
 EXPORT_FOLDER, EXPORTED_FILE = "export", "exported.json"
+#: The files with which the predictor runs an exported `model.onnx`, besides `task.json`.
+ONNX_FILES: Final = (keys.ONNX_FILE, keys.SELF_TEST_FILE, keys.ONNX_SPEC_FILE)
 #: Packages with a function of that name, which a trainer may import for another purpose.
 LIBRARIES: Final = frozenset({"torch", "jax", "transformers", "optimum"})
 
@@ -55,13 +57,17 @@ class NoExport(UsageError):
 
 @dataclass(frozen=True)
 class Exporter:
-    """Converts the weights of one version. `task` returns the task whose `export` may get them, or raises `NoExport`."""
+    """Converts the weights of one version. `task` returns the task whose `export` may get them, or raises `NoExport`.
+
+    `attached` returns the version's `ONNX_FILES`, if it has them.
+    """
 
     spec: TaskSpec
     trainer: TrainerSpec
     task: Callable[[], Task]
     note: Callable[[str], None]
     delivery: Delivery
+    attached: Callable[[], Mapping[str, bytes]] = dict
 
     @cached_property
     def frozen(self) -> FrozenWeights:
@@ -95,24 +101,87 @@ class Exporter:
             if not any(path.is_file() for path in folder.rglob("*")):
                 raise Misused("export has written no file: expected files in its argument `folder`")
 
-    def save(self, weights: Weights, folder: Path) -> None:
-        """Write the `state_dict` into `folder`, and the trainer's own form into its subfolder, in place of earlier ones.
+    def exported_onnx(self, weights: Weights) -> dict[str, bytes]:
+        """Call `export`, and return the `ONNX_FILES` of its model.
+
+        Raises:
+            NoExport: there is no `export` here that writes a `model.onnx`.
+            TaskInvalid: it fails, or its model does not fit the task.
+        """
+        with tempfile.TemporaryDirectory(prefix="edgetrain-") as name:
+            self.export(weights, Path(name))
+            return self._onnx_in(Path(name))
+
+    def runnable(self, weights: Callable[[], Weights]) -> dict[str, bytes]:
+        """Return the files from which a predictor is loaded: with the attached `model.onnx`, or else with that of `export`.
+
+        Raises:
+            UsageError: there is neither.
+            TaskInvalid: see `exported_onnx`.
+        """
+        try:
+            files = self.attached() or self.exported_onnx(weights())
+        except NoExport as error:
+            raise UsageError(self.without_onnx(error)) from error
+        return {**files, keys.SPEC_FILE: self.spec.model_dump_json().encode()}
+
+    def without_onnx(self, error: NoExport) -> str:
+        """Return the sentence for a request to run the model, which `error` prevents."""
+        task = f"task {self.spec.task}"
+        if error.is_expected:
+            return f"{task} has no {keys.ONNX_FILE} to run: {error}"
+        return without_onnx(task, f"give its file {self.trainer.file} as the task")
+
+    def save(self, weights: Weights, folder: Path, *, needs_onnx: bool = False) -> None:
+        """Write the `state_dict` into `folder` and the trainer's own form into its subfolder, in place of earlier ones.
+
+        If there is a `model.onnx`, attached or exported, the folder also gets the `ONNX_FILES`.
 
         Raises:
             TaskInvalid: `export` fails. The `state_dict` is written all the same.
+            UsageError: the caller `needs_onnx`, and there is none that fits the task.
         """
         folder.mkdir(parents=True, exist_ok=True)
         _remove_exported(folder)
-        replace_file(folder / STATE_DICT_FILE, safetensors.numpy.save(self.state_dict(weights)))
+        replace_file(folder / keys.STATE_DICT_FILE, safetensors.numpy.save(self.state_dict(weights)))
+        _write(folder, attached := self.attached())
+        try:
+            with self._exported(weights, folder) as fresh:
+                if not attached and (needs_onnx or (fresh / keys.ONNX_FILE).is_file()):
+                    self._save_onnx(fresh, folder, is_needed=needs_onnx)
+        except NoExport as error:
+            if needs_onnx and not attached:
+                raise UsageError(self.without_onnx(error)) from error
+            if error.is_expected:
+                self.note(f"Nothing is exported: {error}")
+
+    def _save_onnx(self, exported: Path, folder: Path, *, is_needed: bool) -> None:
+        try:
+            _write(folder, self._onnx_in(exported))
+        except TaskInvalid as error:
+            if is_needed:
+                raise UsageError(str(error)) from error
+            self.note(f"Edgetrain cannot run the exported model: {error}")
+
+    def _onnx_in(self, folder: Path) -> dict[str, bytes]:
+        if not (file := folder / keys.ONNX_FILE).is_file():
+            raise NoExport(f"export writes no {keys.ONNX_FILE}", is_expected=False)
+        from edgetrain.sdk.models.exported_onnx import served_files
+
+        try:
+            return served_files(file, self.spec)
+        except ProgramInvalid as error:
+            raise TaskInvalid(f"the export of {self.trainer.file}: {error}") from error
+
+    @contextmanager
+    def _exported(self, weights: Weights, folder: Path) -> Iterator[Path]:
+        """Yield a new folder with the trainer's own form, and afterwards move its files into the subfolder of `folder`."""
         with tempfile.TemporaryDirectory(dir=folder, prefix=".export.") as name:
             try:
                 self.export(weights, fresh := Path(name))
-            except NoExport as error:
-                if error.is_expected:
-                    self.note(f"Nothing is exported: {error}")
-                return
             except TaskInvalid as error:
-                raise TaskInvalid(f"{error}; the weights are in {folder / STATE_DICT_FILE}") from error
+                raise TaskInvalid(f"{error}; the weights are in {folder / keys.STATE_DICT_FILE}") from error
+            yield fresh
             names = sorted(path.relative_to(fresh).as_posix() for path in fresh.rglob("*") if not path.is_dir())
             replace_file(folder / EXPORTED_FILE, json.dumps(names).encode())
             for path in names:
@@ -122,14 +191,19 @@ class Exporter:
 
 def exporter_of(session: "Session", manifest: Manifest, typed: str) -> Exporter | None:
     """Return the exporter of a version, or None if it has no trainer. `typed` is the task's name or file, as the user gave it."""
-    if all(entry.name != keys.TRAINER_FILE for entry in manifest.files):
+    if not has_trainer(manifest):
         return None
     files = checked_files(session.federation, manifest, (keys.SPEC_FILE, keys.TRAINER_FILE))
     spec = parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
     if (trainer := spec.trainer) is None:
         return None
     task = cache(lambda: _own_task(session, typed, trainer, files[keys.TRAINER_FILE]))
-    return Exporter(spec, trainer, task, session.reporter.note, delivery_from(session.federation.models, spec.task))
+
+    def attached() -> dict[str, bytes]:
+        return checked_files(session.federation, with_onnx(manifest, session.federation.models.get), ONNX_FILES)
+
+    delivery = delivery_from(session.federation.models, spec.task)
+    return Exporter(spec, trainer, task, session.reporter.note, delivery, attached)
 
 
 def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: bytes) -> Task:
@@ -149,7 +223,8 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
             raise NoExport(f"{typed} has no export of its own: expected export(weights, folder)")
         raise _without_export(trainer)
     now = {trainer.file if path == task.code.main else path: body for path, body in task.code.files.items()}
-    if (place := model_change(trained, now)) is not None:
+    changed = (path for path, file in trainer.files.items() if task.code.named.get(path) != file)
+    if (place := model_change(trained, now) or next(changed, None)) is not None:
         raise NoExport(
             f"the model's code has changed since this version was trained ({place}): undo that, or take the code from the "
             f"version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"
@@ -161,8 +236,16 @@ def _without_export(trainer: TrainerSpec) -> NoExport:
     return NoExport(f"{trainer.file} has no export(weights, folder)", is_expected=False)
 
 
+def _write(folder: Path, files: Mapping[str, bytes]) -> None:
+    for name, body in files.items():
+        replace_file(folder / name, body)
+
+
 def _remove_exported(folder: Path) -> None:
     """Delete the files that an earlier export has written, and no others."""
+    if (folder / keys.ONNX_SPEC_FILE).is_file():
+        for name in ONNX_FILES:
+            (folder / name).unlink(missing_ok=True)
     listing, own = folder / EXPORTED_FILE, folder / EXPORT_FOLDER
     if not listing.is_file():
         return

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.contracts.trainers import without_keras
+from edgetrain.contracts.trainers import without_onnx
 from edgetrain.detection.detections import Detection
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.prediction.answers import Answers
@@ -91,25 +91,31 @@ def predict(model: str | Path, rows: "RowsLike") -> Predictions:
     Raises:
         UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.
     """
-    folder = from_home(model)
-    found = (
-        [folder / keys.MODEL_FILE]
-        if (folder / keys.MODEL_FILE).is_file()
-        else sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
-    )
-    if (folder / keys.TRAINER_FILE).is_file() or any(folder.glob(f"models/*/*/*/{keys.TRAINER_FILE}")):
-        raise UsageError(without_keras(f"in {model}"))
-    if len(found) != 1 or not any(found[0].with_name(name).is_file() for name in (keys.SPEC_FILE, keys.DETECTOR_FILE)):
-        raise UsageError(
-            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --out`"
-        )
+    folder = _folder_of(model)
     try:
         with quiet():  # LiteRT prints a greeting
-            predictor = Predictor(found[0].parent)
+            predictor = Predictor(folder)
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
     parts = inputs_of(predictor.interface, predictor.form, rows)
     return joined(parts, [predictor.predict(part.inputs, has_options=True) for part in parts.parts])
+
+
+def _folder_of(model: str | Path) -> Path:
+    """Return the folder with the model's files. A simulation has a `model.tflite` among its published versions."""
+    folder = from_home(model)
+    found = [folder / name for name in (keys.MODEL_FILE, keys.ONNX_SPEC_FILE) if (folder / name).is_file()][:1]
+    found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
+    if not found and any(
+        any(folder.glob(name))
+        for name in (keys.STATE_DICT_FILE, keys.TRAINER_FILE, f"models/*/*/*/{keys.TRAINER_FILE}")
+    ):
+        raise UsageError(without_onnx(f"the task in {model}", "download or simulate it again, by its file"))
+    if len(found) != 1 or not any(found[0].with_name(name).is_file() for name in (keys.SPEC_FILE, keys.DETECTOR_FILE)):
+        raise UsageError(
+            f"{model} has no {keys.MODEL_FILE} with its {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --out`"
+        )
+    return found[0].parent
 
 
 def predict_with(files: Mapping[str, bytes], rows: Any) -> Predictions:

@@ -64,11 +64,12 @@ class Models:
         files have this client's own weights of a personalised run, and the default folder is `models/TASK/VERSION-CLIENT`.
 
         A version with its own trainer also gets `state_dict.safetensors`. If `task` is the trainer's file, its `export` writes the
-        subfolder `export`.
+        subfolder `export`. Its `model.onnx` is the one that was promoted, or else the one that `export` writes.
 
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
         It is calibrated on the task's training pictures, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
+        from edgetrain.prediction.versions import has_trainer, with_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
         from edgetrain.sdk.models.registry import download_model
 
@@ -81,7 +82,7 @@ class Models:
                 f"pictures are for calibrating the format int8, and the format is {format}: leave them out, or choose int8"
             )
         manifest = self._find(task, version)
-        if format in ("keras", "onnx") and any(file.name == keys.TRAINER_FILE for file in manifest.files):
+        if format == "keras" and has_trainer(manifest):
             raise UsageError(without_keras(manifest.task))
         name = "-".join(
             [str(manifest.version), *([] if client is None else [client]), *(["int8"] if format == "int8" else [])]
@@ -94,6 +95,7 @@ class Models:
             return download_int8(self._session.federation, manifest, place, pictures=own, client=client, note=note)
         if client is None:
             download_model(self._session.federation, manifest, place)
+            files = with_onnx(manifest, self._session.federation.models.get).files
         else:
             from edgetrain.sdk.runs.personal_models import download_own_model
 
@@ -101,7 +103,8 @@ class Models:
         if (exporter := self._exporter(task, manifest)) is not None:
             from edgetrain.federated.weights import views
 
-            exporter.save(views((place / keys.WEIGHTS_FILE).read_bytes()), place)
+            exporter = exporter if client is None else replace(exporter, attached=dict)
+            exporter.save(views((place / keys.WEIGHTS_FILE).read_bytes()), place, needs_onnx=format == "onnx")
         elif format == "onnx" or (
             format == "keras" and (client is not None or not (place / "model.keras").is_file())
         ):  # a training job publishes it
@@ -115,6 +118,12 @@ class Models:
         from edgetrain.sdk.models.registry import checked_files
 
         manifest = self._find(task, version)
+        if (exporter := self._exporter(task, manifest)) is not None:
+            from edgetrain.federated.weights import views
+
+            stored = partial(checked_files, self._session.federation, manifest, [keys.WEIGHTS_FILE])
+            own = exporter.runnable(lambda: views(stored()[keys.WEIGHTS_FILE]))
+            return replace(predict_with(own, rows), version=manifest.version)
         if (why := unusable(manifest)) is not None:
             raise UsageError(why)
         files = checked_files(self._session.federation, manifest, needed_files(manifest))
@@ -148,7 +157,11 @@ class Models:
         raise UsageError(f"model is {model!r}: expected ssd-mobilenet-v2 or detr-resnet-50")
 
     def promote(self, task: str | Path, version: int | None = None, *, force: bool = False) -> "PromoteDocument":
-        """Test a version at the task's endpoint, and wait until it is live. A detector worse than a constant box needs `force`."""
+        """Test a version at the task's endpoint, and wait until it is live. A detector worse than a constant box needs `force`.
+
+        The first promotion of a trainer's version needs the trainer's file as `task`: the `model.onnx` of its `export` is then checked,
+        and attached to the version.
+        """
         from edgetrain.detection.baselines import worse_than_constant
         from edgetrain.detection.verdicts import warning_about
         from edgetrain.federated.privacy.audience import audience_of
@@ -160,6 +173,12 @@ class Models:
         session, manifest = self._session, self._find(task, version)
         if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
             raise UsageError(f"version {manifest.version} is not deployed without --force: {worse}")
+        if (exporter := self._exporter(task, manifest)) is not None:
+            from edgetrain.sdk.models.attaching import attach_onnx
+            from edgetrain.sdk.session import typed_task
+            from edgetrain.tasks.files.loading import is_file
+
+            manifest = attach_onnx(session.federation, manifest, exporter, compare=is_file(typed_task(task)))
         check_usable(manifest)
         outputs, models = session.federation.outputs, session.federation.models
         if outputs.shared_endpoint is None and outputs.endpoints:

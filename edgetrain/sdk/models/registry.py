@@ -9,6 +9,7 @@ from edgetrain.contracts import DataIndex, FileEntry, Manifest, ServedPointer
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
 from edgetrain.federated.privacy.conditions import conditions_of
+from edgetrain.prediction.versions import with_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
 from edgetrain.sdk.whole_files import replace_file
@@ -55,7 +56,8 @@ def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
         index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
     pointer = find_record(federation.models, keys.served_pointer(manifest.task), ServedPointer)
     is_live = pointer is not None and pointer.version == manifest.version
-    return ModelVersion.of(manifest, conditions_of(manifest, index)).model_copy(update={"is_live": is_live})
+    whole = with_onnx(manifest, federation.models.get)
+    return ModelVersion.of(whole, conditions_of(manifest, index)).model_copy(update={"is_live": is_live})
 
 
 def download_model(federation: Federation, manifest: Manifest, folder: Path) -> Path:
@@ -96,8 +98,8 @@ def checked_files(federation: Federation, manifest: Manifest, names: Collection[
 
 
 def verify_model(federation: Federation, manifest: Manifest) -> tuple[VerifiedFile, ...]:
-    """Compare every stored file of a version with its manifest."""
-    return tuple(_verified(federation, entry) for entry in manifest.files)
+    """Compare every stored file of a version with its manifest, or with the record that has attached it."""
+    return tuple(_verified(federation, entry) for entry in with_onnx(manifest, federation.models.get).files)
 
 
 def _verified(federation: Federation, entry: FileEntry) -> VerifiedFile:

@@ -3,6 +3,7 @@
 import csv
 from collections.abc import Callable, Mapping
 from copy import copy
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -17,6 +18,7 @@ from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.sdk.runs.documents import RunDocument
+from edgetrain.sdk.whole_files import replace_file
 from edgetrain.support.installation import install_command
 from edgetrain.support.random_state import random_state_kept
 from edgetrain.tasks.base import Task
@@ -52,6 +54,7 @@ class Result:
         exporter: "Exporter | None" = None,
     ) -> None:
         self._detector, self._exporter = detector, exporter
+        self._runnable: dict[str, bytes] = {}
         self.run, self._trained, self._own_models = run, weights, own_models
         self._spec, self._task, self._report, self._frozen, self._shared = spec, task, report, frozen, weights
 
@@ -115,6 +118,7 @@ class Result:
         vars(own).pop("weights", None)
         own._trained = self._own_models().weights(str(client), self._spec, self._shared)
         own._frozen = None if self._frozen is None else refrozen(self._frozen, self._spec, own._trained)
+        own._exporter, own._runnable = self._exporter and replace(self._exporter, attached=dict), {}
         return own
 
     def keras_model(self, model: Any = None) -> "keras.Model":
@@ -147,13 +151,16 @@ class Result:
         return self._of_trainer().state_dict(self._trained)
 
     def export(self, folder: str | Path) -> None:
-        """Write a trainer's `state_dict.safetensors` into a folder, and let its `export` write the subfolder `export`.
+        """Write a trainer's `state_dict.safetensors` and `task.json` into a folder, and let its `export` write the subfolder `export`.
+
+        If that has a `model.onnx`, `edgetrain.predict` takes the folder.
 
         Raises:
             UsageError: The task has a Keras model.
             TaskInvalid: Its `export` fails.
         """
-        self._of_trainer().save(self._trained, from_home(folder))
+        self._of_trainer().save(self._trained, place := from_home(folder))
+        replace_file(place / keys.SPEC_FILE, (self._spec.model_dump_json(indent=2) + "\n").encode())
 
     def _of_trainer(self) -> "Exporter":
         if self._exporter is None:
@@ -163,11 +170,12 @@ class Result:
         return self._exporter
 
     def predict(self, rows: "RowsLike") -> "Predictions":
-        """Apply the final model to raw rows, arrays or pictures, as `edgetrain.predict` does."""
+        """Apply the final model to raw rows, arrays or pictures, as `edgetrain.predict` does. A trainer has to export a `model.onnx`."""
         from edgetrain.sdk.models.predictions import predict_with
 
-        if self._spec.trainer is not None:
-            raise UsageError(without_keras(self._spec.task))
+        if self._exporter is not None:
+            self._runnable = self._runnable or self._exporter.runnable(lambda: self._trained)
+            return predict_with(self._runnable, rows)
         if self._frozen is None:
             raise UsageError(f"this version of task {self._spec.task} has no {keys.MODEL_FILE}")
         files = {keys.MODEL_FILE: self._frozen, keys.SPEC_FILE: self._spec.model_dump_json().encode()}

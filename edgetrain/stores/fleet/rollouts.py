@@ -43,7 +43,7 @@ class Rollouts:
             ModelNotFound: the version cannot be run.
             DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
         """
-        check_usable(manifest)
+        check_usable(manifest, on_devices=True)
         if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
             raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
         self._sign_manifest(manifest.task, manifest.version)

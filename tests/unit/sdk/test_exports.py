@@ -6,44 +6,15 @@ import numpy as np
 import pytest
 from safetensors.numpy import load_file
 
-import edgetrain
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.trainers.definitions import model_change
 from edgetrain.sdk.models.public import Models
-from edgetrain.sdk.reporter import Notes
-from edgetrain.sdk.session import Session
-from edgetrain.sdk.simulation.clients import folder_stores
-from edgetrain.sdk.simulation.simulate import federation_of
-from edgetrain.stores.memory_state_table import MemoryStateTable
+from tests.unit.fakes.trainers import TRAINER, session_of, simulated
 
-TRAINER = """import numpy as np
-example_shape, labels = (3,), ["no", "yes"]
-def initial_weights():
-    return {"kernel": np.eye(3, 2), "count": np.array(0), "mask": np.array([True, False]), "half": np.ones(1, "f2")}
-def train(weights, x, y):
-    return weights | {"kernel": weights["kernel"] + [0, 0.25], "count": weights["count"] + 3}
-def evaluate(weights, x, y):
-    return {"loss": 1.0, "accuracy": 0.5}
-"""
 EXPORT = """def export(weights, folder):
     (folder / "deep").mkdir()
     (folder / "deep" / "count.txt").write_text(repr(weights["count"]))
 """
-X, Y = np.random.default_rng(0).random((30, 3)), np.arange(30) % 2
-
-
-def simulated(folder: Path, source: str, **options) -> edgetrain.Result:
-    (folder / "toy.py").write_text(source)
-    data = {"a": (X[:10], Y[:10]), "b": (X[10:20], Y[10:20])}
-    options |= {"rounds": 2, "processes": 1, "progress": False, "folder": folder / "run"}
-    return edgetrain.simulate(folder / "toy.py", data=data, test=(X[20:], Y[20:]), **options)
-
-
-def models_of(folder: Path, notes: list[str]) -> Models:
-    """Return the versions that a simulation has published, as those of a deployment."""
-    session = Session(lambda: None, Notes(notes.append))
-    session.federation = federation_of(folder_stores(folder / "run", MemoryStateTable(), is_private=False))
-    return Models(session)
 
 
 def files_in(folder: Path) -> list[str]:
@@ -52,7 +23,7 @@ def files_in(folder: Path) -> list[str]:
 
 def test_a_state_dict_has_the_trainers_names_and_types(tmp_path: Path) -> None:
     result = simulated(tmp_path, TRAINER + EXPORT)
-    models_of(tmp_path, []).download(tmp_path / "toy.py", tmp_path / "download")
+    Models(session_of(tmp_path, [])).download(tmp_path / "toy.py", tmp_path / "download")
     result.export(tmp_path / "saved")
     expected = {"kernel": np.eye(3, 2) + np.array([0, 0.5]), "count": np.array(6), "mask": np.array([True, False])}
     expected["half"] = np.ones(1, np.float16)
@@ -74,7 +45,7 @@ def test_a_name_runs_only_a_file_of_this_folder_with_the_versions_hash(tmp_path:
         ran.unlink(missing_ok=True)
         if text is not None:
             (here / "toy.py").write_text(text)
-        models_of(tmp_path, notes := []).download("toy", "out")
+        Models(session_of(tmp_path, notes := [])).download("toy", "out")
         assert (ran.exists(), (here / "out/export").exists()) == (is_run, is_run)
         assert ["give the trainer's file toy.py" in note for note in notes] == [True] * (not is_run)
         assert (here / "out/state_dict.safetensors").is_file()
@@ -82,7 +53,7 @@ def test_a_name_runs_only_a_file_of_this_folder_with_the_versions_hash(tmp_path:
 
 def test_export_may_be_added_after_the_run_but_the_model_may_not_change(tmp_path: Path) -> None:
     simulated(tmp_path, TRAINER)
-    models, file, out = models_of(tmp_path, notes := []), tmp_path / "toy.py", tmp_path / "out"
+    models, file, out = Models(session_of(tmp_path, notes := [])), tmp_path / "toy.py", tmp_path / "out"
     models.download(file, out)
     file.write_text(TRAINER + EXPORT)
     models.download(file, out)

@@ -57,6 +57,9 @@ export async function storedVersion<Spec>(
   description: Description<Spec>,
   progress: Progress,
 ): Promise<StoredVersion<Spec>> {
+  if (files.some(({ name }) => name === "model.onnx")) {
+    throw new Failure("model-onnx");
+  }
   if ((modelBytes(files) ?? 0) > MODEL_BYTES) {
     throw new Failure("model-too-large");
   }

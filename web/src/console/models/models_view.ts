@@ -99,8 +99,10 @@ class ModelView {
     const { screen, model } = this;
     const tool = (text: string, work: () => Promise<void>) =>
       screen.button(text, work, { label: `${text}: version ${row.version}` });
-    const isUsable = row.files.some(({ name }) => name === "model.tflite");
-    const mayPromote = screen.rights.operates && isUsable && !row.uses.includes("served");
+    const has = (file: string) => row.files.some(({ name }) => name === file);
+    const isUsable = has("model.tflite");
+    // If a trainer's version has no model.onnx yet, the API's refusal says how it gets one.
+    const mayPromote = screen.rights.operates && (isUsable || has("trainer.tar.gz")) && !row.uses.includes("served");
     return make(
       "div",
       {},

@@ -1,0 +1,116 @@
+"""Run the `model.onnx` of a trainer's version under ONNX Runtime, on one example at a time."""
+
+import os
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.errors import DataInvalid, ProgramInvalid
+from edgetrain.runtime.frozen_model import Array
+
+#: The types of an input, by their names in ONNX Runtime.
+TYPES: Final = {
+    f"tensor({name})": np.dtype({"float": "float32", "double": "float64"}.get(name, name))
+    for name in ("float", "double", "float16", "int64", "int32", "int16", "int8", "uint8", "bool")
+}
+#: Examples arrive as float32, which has all whole numbers below this one, and rounds others to it.
+WHOLE_BELOW: Final = 2**24
+#: ONNX Runtime's level of fatal errors. Other messages may quote an input.
+QUIET: Final = 4
+
+
+class OnnxModel:
+    """A loaded `model.onnx`, with the methods of `FrozenModel`.
+
+    `shape` is that of an example, and `outputs` has the names of the outputs.
+    """
+
+    def __init__(self, model: Path | bytes, threads: int = 1, *, shape: tuple[int, ...] | None = None) -> None:
+        """Load a file or its bytes. `shape` is the examples', for the axes whose length the graph leaves open.
+
+        Raises:
+            ProgramInvalid: it cannot be loaded here, or does not take one array of such examples.
+        """
+        os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
+        try:
+            import onnxruntime
+        except ModuleNotFoundError as error:
+            raise ProgramInvalid(f"{keys.ONNX_FILE} needs ONNX Runtime: pip install onnxruntime") from error
+        options = onnxruntime.SessionOptions()
+        options.intra_op_num_threads, options.log_severity_level = threads, QUIET
+        try:
+            self._session: Any = onnxruntime.InferenceSession(model, options, providers=["CPUExecutionProvider"])
+        except Exception as error:  # ONNX Runtime's errors have no common class
+            raise ProgramInvalid(f"ONNX Runtime cannot load {keys.ONNX_FILE}: {_one_line(error)}") from error
+        inputs = self._session.get_inputs()
+        if len(inputs) != 1 or inputs[0].type not in TYPES:
+            found = ", ".join(f"{one.name} as {one.type}" for one in inputs) or "nothing"
+            raise ProgramInvalid(
+                f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; export a module that computes the others from it"
+            )
+        self._name, self._type = inputs[0].name, TYPES[inputs[0].type]
+        self.shape = _example_shape(inputs[0].shape, shape)
+        self.outputs: tuple[str, ...] = tuple(one.name for one in self._session.get_outputs())
+
+    def run(self, example: Array, output: str) -> Array:
+        """Return an output for one example.
+
+        Raises:
+            DataInvalid: the example has fractions in place of whole numbers, or an id that an embedding lacks.
+            ProgramInvalid: the model fails, or does not answer with one array for the example.
+        """
+        batch = self._encoded(example).reshape(1, *self.shape)
+        try:
+            (answer,) = self._session.run([output], {self._name: batch})
+        except Exception as error:
+            if "out of data bounds" in str(error):
+                raise DataInvalid("an example has an id that the model's embedding has no row for") from error
+            raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_one_line(error)}") from error
+        if not isinstance(answer, np.ndarray) or answer.dtype.kind != "f" or answer.shape[:1] != (1,):
+            found = f"{answer.dtype} {[*answer.shape]}" if isinstance(answer, np.ndarray) else type(answer).__name__
+            raise ProgramInvalid(
+                f"{keys.ONNX_FILE} answers one example with {output} as {found}: expected floats, with the batch as first axis"
+            )
+        return np.asarray(answer[0], np.float32)
+
+    def _encoded(self, example: Array) -> Array:
+        if self._type.kind != "f":
+            levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
+            low, high = max(levels[0], 1 - WHOLE_BELOW), min(levels[1], WHOLE_BELOW - 1)
+            if (wrong := (example != np.rint(example)) | (example < low) | (example > high)).any():
+                at = int(wrong.argmax())
+                raise DataInvalid(
+                    f"number {at} is {example.flat[at]:g}: expected a whole number from {low:,} to {high:,}"
+                )
+        with np.errstate(over="ignore"):  # the answer is then not finite
+            return example.astype(self._type, copy=False)
+
+
+def _example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
+    """Return the shape of an example in a graph whose input has these `sides`. Open ones are names or None."""
+    takes, own = f"{keys.ONNX_FILE} takes {sides}", sides[1:]
+    if not sides or (isinstance(sides[0], int) and sides[0] != 1):
+        raise ProgramInvalid(
+            f"{takes}: expected a batch of one or of any size as first axis; export it with one example"
+        )
+    fixed = tuple(side for side in own if isinstance(side, int))
+    if wanted is None:
+        if len(fixed) != len(own):
+            raise ProgramInvalid(f"{takes}: expected a fixed length of each axis but the first; pad the examples")
+        return fixed
+    if len(own) == len(wanted) and all(
+        side == size or not isinstance(side, int) for side, size in zip(own, wanted, strict=True)
+    ):
+        return wanted
+    # Axes of length 1 do not change the order of the numbers.
+    if len(fixed) == len(own) and [side for side in fixed if side != 1] == [side for side in wanted if side != 1]:
+        return fixed
+    raise ProgramInvalid(
+        f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; reshape or permute them inside the exported module"
+    )
+
+
+def _one_line(error: Exception) -> str:
+    return " ".join(str(error).split())

@@ -1,0 +1,93 @@
+"""Attach a trainer's `model.onnx` to its version, once. The version's own files and its manifest stay as they are."""
+
+import hashlib
+from collections.abc import Mapping
+
+import numpy as np
+
+from edgetrain import keys, limits
+from edgetrain.contracts import FileEntry, Manifest
+from edgetrain.contracts.predictions import OnnxSpec, SelfTest
+from edgetrain.errors import ModelNotFound, UsageError
+from edgetrain.federated.weights import views
+from edgetrain.prediction.interfaces import answer_fits
+from edgetrain.prediction.versions import with_onnx
+from edgetrain.sdk.cloud.federation import Federation
+from edgetrain.sdk.models.exports import Exporter, NoExport
+from edgetrain.sdk.models.registry import checked_files
+from edgetrain.stores.base import ObjectStore
+
+
+def attach_onnx(federation: Federation, manifest: Manifest, exporter: Exporter, *, compare: bool) -> Manifest:
+    """Export and attach the version's `model.onnx` unless it has one, and return its manifest with the attached files.
+
+    With `compare`, a model that is attached already has to answer as that of the current `export`, if that can be called.
+
+    Raises:
+        ModelNotFound: it has none, and there is no `export` here that writes one.
+        TaskInvalid: `export` fails, or its model does not fit the task.
+        UsageError: endpoints cannot serve the model, or `export` writes another one than is attached.
+    """
+    whole = with_onnx(manifest, federation.models.get)
+    is_attached = whole != manifest
+    if is_attached and not compare:
+        return whole
+    weights = views(checked_files(federation, manifest, [keys.WEIGHTS_FILE])[keys.WEIGHTS_FILE])
+    try:
+        files = exporter.exported_onnx(weights)
+    except NoExport as error:
+        if is_attached:
+            return whole
+        raise ModelNotFound(exporter.without_onnx(error)) from error
+    if not is_attached:
+        _check_size(files)
+        _store(federation.models, manifest, files)
+        whole = with_onnx(manifest, federation.models.get)  # another process may have been first
+    if not _answer_alike(checked_files(federation, whole, (keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE)), files):
+        task, version = manifest.task, manifest.version
+        raise UsageError(
+            f"version {version} has the {keys.ONNX_FILE} of an earlier export, which answers differently and cannot be replaced: "
+            f"serve that with `edgetrain models promote {task} --version {version}`, or publish a new version, as by a run with "
+            f"--base-version {version}"
+        )
+    return whole
+
+
+def _described(files: Mapping[str, bytes]) -> OnnxSpec:
+    return OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
+
+
+def _check_size(files: Mapping[str, bytes]) -> None:
+    interface, here = _described(files).interface, "or apply it on your own machine, with `edgetrain predict`"
+    if (size := len(files[keys.ONNX_FILE])) > limits.ONNX_BYTES:
+        raise UsageError(
+            f"{keys.ONNX_FILE} has {size:,} bytes, and an endpoint takes {limits.ONNX_BYTES:,}: export a smaller model, {here}"
+        )
+    if not answer_fits(interface):
+        raise UsageError(
+            f"one answer of {keys.ONNX_FILE} has {[*interface.steps, len(interface.labels)]} numbers, and an endpoint's reply at most "
+            f"{limits.PREDICTION_BYTES:,} bytes: export a model with a smaller output, {here}"
+        )
+
+
+def _store(models: ObjectStore, manifest: Manifest, files: Mapping[str, bytes]) -> None:
+    """Store the files by their content, and last the record that names them. So an attempt that fails leaves no half of a model."""
+    entries = []
+    for name in (keys.ONNX_FILE, keys.SELF_TEST_FILE):
+        digest = hashlib.sha256(files[name]).hexdigest()
+        models.put_once(key := keys.attached_file(manifest.task, manifest.version, digest, name), files[name])
+        entries.append(FileEntry(name=name, key=key, sha256=digest, size=len(files[name])))
+    record = _described(files).model_copy(update={"files": tuple(entries)})
+    key = keys.model_file(manifest.task, manifest.version, keys.ONNX_SPEC_FILE)
+    models.put_once(key, record.model_dump_json(indent=2).encode(), content_type="application/json")
+
+
+def _answer_alike(one: Mapping[str, bytes], other: Mapping[str, bytes]) -> bool:
+    """Return whether two exports have the same meaning and the same self-test. Their bytes may differ by the code's line numbers."""
+    meant = [_described(files).model_dump(exclude={"files", "largest_tensor"}) for files in (one, other)]
+    first, second = (SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]) for files in (one, other))
+    return (
+        meant[0] == meant[1]
+        and (first.input, len(first.answer)) == (second.input, len(second.answer))
+        and np.allclose(first.answer, second.answer, rtol=0, atol=first.tolerance)
+    )

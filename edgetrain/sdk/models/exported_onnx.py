@@ -1,0 +1,158 @@
+"""Check the `model.onnx` that a trainer's `export` has written, and make the files with which the predictor runs it.
+
+Nothing is guessed: the name of the graph's output says what its numbers are.
+"""
+
+import math
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+import onnx
+
+from edgetrain import keys
+from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
+from edgetrain.contracts.predictions import FROM_ARRAYS, OnnxSpec
+from edgetrain.errors import ProgramInvalid
+from edgetrain.prediction.interfaces import interface_of
+from edgetrain.prediction.made_up_inputs import first_answer, self_test_with
+from edgetrain.prediction.onnx_model import OnnxModel
+from edgetrain.runtime.frozen_model import LOGITS, Array
+from edgetrain.text.classes import listed
+
+PROBABILITIES, VALUES = "probabilities", "values"
+#: The ending of an output's name which states that its last axis has the classes.
+CLASSES_LAST: Final = "_classes_last"
+#: By how much probabilities in float16 may be off.
+ROUNDING: Final = 5e-3
+#: Operators that only move numbers, and those that make probabilities of logits.
+MOVING: Final = frozenset({"Identity", "Cast", "Reshape", "Transpose", "Flatten", "Squeeze", "Unsqueeze"})
+SQUASHING: Final = frozenset({"Softmax", "Sigmoid"})
+
+
+def served_files(file: Path, spec: TaskSpec) -> dict[str, bytes]:
+    """Return `model.onnx` with its external data inside, its description and its self-test.
+
+    Raises:
+        ProgramInvalid: it cannot be loaded, does not fit the task, or has no finite answer. The message has the remedy.
+    """
+    try:
+        graph = onnx.load(file)
+        body = graph.SerializeToString()
+    except Exception as error:  # of protobuf, or of the external data
+        raise ProgramInvalid(f"{keys.ONNX_FILE} cannot be read ({error}): expected an ONNX model below 2 GB") from error
+    model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape)
+    output, bounds = _output_of(model, spec), spec.preprocessing.get(X_RANGE)
+    if (found := first_answer(model, output, bounds)) is None:
+        raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
+    answer = model.run(np.resize(found[0], model.shape), output)
+    is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
+    if is_training or not np.allclose(answer.ravel(), found[1], rtol=1e-4, atol=1e-6):
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} has dropout, random numbers or the statistics of a batch, as in training: export net.eval()"
+        )
+    arranged, classes_first = _by_class(np.atleast_1d(answer), output, spec)
+    are_probabilities = spec.kind != "regression" and output.startswith(PROBABILITIES)
+    if spec.kind != "regression":
+        _check_meaning(arranged, _last_operator(graph, output), spec, are_probabilities=are_probabilities)
+    described = OnnxSpec(
+        interface=interface_of(_with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec),
+        output=output,
+        classes_first=classes_first,
+        are_probabilities=are_probabilities,
+        largest_tensor=max(_largest_tensor(graph), answer.nbytes),
+    )
+    return {
+        keys.ONNX_FILE: body,
+        keys.SELF_TEST_FILE: self_test_with(found, output, math.prod(model.shape)),
+        keys.ONNX_SPEC_FILE: described.model_dump_json(indent=2).encode(),
+    }
+
+
+def _output_of(model: OnnxModel, spec: TaskSpec) -> str:
+    if spec.kind == "regression" and len(model.outputs) == 1:
+        return model.outputs[0]
+    names = (VALUES,) if spec.kind == "regression" else (LOGITS, PROBABILITIES)
+    for name in (name + ending for name in names for ending in ("", CLASSES_LAST)):
+        if name in model.outputs:
+            return name
+    raise ProgramInvalid(
+        f"{keys.ONNX_FILE} has the output {listed(model.outputs)}: expected one named {' or '.join(names)}, which says what its "
+        f'numbers are, as by torch.onnx.export(..., output_names=["{names[0]}"])'
+    )
+
+
+def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
+    """Return an example's answer as [*steps, labels], and whether the graph has the classes before the steps, as PyTorch does."""
+    count, shown = len(spec.labels), f"{keys.ONNX_FILE} answers an example with {[*answer.shape]} numbers"
+    if spec.kind != "classification":
+        wanted = spec.y[0].size if spec.y else count if spec.kind == "multilabel" or count > 1 else 0
+        if wanted and answer.size != wanted:
+            raise ProgramInvalid(f"{shown}: expected {wanted}, one for each of the labels")
+        return answer.ravel(), False
+    # One number is enough for two classes.
+    counts = (1, 2) if count == len(("no", "yes")) else (count,)
+    ways = [(answer, False)]
+    if answer.ndim > 1 and not output.endswith(CLASSES_LAST):
+        ways.append((np.moveaxis(answer, 0, -1), True))
+    fitting = [
+        (way, first)
+        for way, first in ways
+        if (not count or way.shape[-1] in counts) and (spec.reads_own_data or way.shape[:-1] == spec.steps)
+    ]
+    if not fitting and 1 in counts and answer.shape == spec.steps:
+        return answer[..., None], False
+    if not fitting:
+        raise ProgramInvalid(f"{shown}: expected {[*spec.steps, count]}, with a number for each of the labels")
+    if len(fitting) > 1:
+        raise ProgramInvalid(
+            f"{shown}, of which the first or the last axis may be the classes: move them to the last, as by movedim(1, -1), and "
+            f"name the output {output}{CLASSES_LAST}"
+        )
+    return fitting[0]
+
+
+def _check_meaning(answer: Array, operator: str, spec: TaskSpec, *, are_probabilities: bool) -> None:
+    """Check an answer, [*steps, labels], and the `operator` that has computed it, against what the output's name says."""
+    are_exclusive = spec.kind == "classification" and answer.shape[-1] > 1
+    in_range = answer.min() >= -ROUNDING and answer.max() <= 1 + ROUNDING
+    add_up = in_range and np.abs(answer.sum(-1) - 1).max() <= ROUNDING
+    if are_probabilities and not (add_up if are_exclusive else in_range):
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} has {PROBABILITIES} that {'do not add up to 1' if in_range else 'are not from 0 to 1'}: "
+            f"end the model with a {'softmax' if are_exclusive else 'sigmoid'}, or name its output {LOGITS}"
+        )
+    if not are_probabilities and operator in SQUASHING:
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} has {LOGITS} that come from a {operator}: leave that out, or name the output {PROBABILITIES}"
+        )
+
+
+def _last_operator(model: onnx.ModelProto, output: str) -> str:
+    """Return the type of the last operator that changes an output's numbers."""
+    makers = {name: node for node in model.graph.node for name in node.output}
+    node = makers.get(output)
+    while node is not None and node.op_type in MOVING:
+        node = makers.get(node.input[0])
+    return "" if node is None else str(node.op_type)
+
+
+def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ...]) -> TaskSpec:
+    """Return the description of a task that reads its own data, with what only its graph says. The scale of pixels is unknown."""
+    count = max(answer[-1], 2) if spec.kind == "classification" else answer[-1]
+    return spec.model_copy(
+        update={
+            "x": TensorSpec(name="x", shape=example),
+            "y": (TensorSpec(name="y", shape=answer[:-1]),),
+            "labels": spec.labels if len(spec.labels) == count else tuple(map(str, range(count))),
+            "preprocessing": {**spec.preprocessing, FROM_ARRAYS: True},
+        }
+    )
+
+
+def _largest_tensor(model: onnx.ModelProto) -> int:
+    """Return an estimate of the bytes of the largest intermediate result for one example."""
+    results = onnx.shape_inference.infer_shapes(model).graph.value_info
+    return 4 * max(
+        (math.prod(max(side.dim_value, 1) for side in one.type.tensor_type.shape.dim) for one in results), default=0
+    )
