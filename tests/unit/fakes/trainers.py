@@ -23,6 +23,10 @@ def train(weights, x, y):
 def evaluate(weights, x, y):
     return {"loss": 1.0, "accuracy": 0.5}
 """
+ONNX_EXPORT = """def export(weights, folder):
+    from tests.unit.fakes.trainers import write_graph
+    write_graph(folder, ["batch", 3], [("MatMul", weights["kernel"])])
+"""
 X, Y = np.random.default_rng(0).random((30, 3)), np.arange(30) % 2
 
 

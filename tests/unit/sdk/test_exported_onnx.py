@@ -33,17 +33,13 @@ from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.stores.fleet.rollouts import Rollouts
 from edgetrain.tables import Columns, Number
-from tests.unit.fakes.trainers import TRAINER, X, session_of, simulated, write_graph
+from tests.unit.fakes.trainers import ONNX_EXPORT, TRAINER, X, session_of, simulated, write_graph
 from training_jobs.serve.pool import load_pool
 from training_jobs.serve.versions import Registry
 
 KERNEL = np.array([[1, -2, 0.5], [0, 3, 1], [2, 0, -1]])
 LINEAR, FIRST = ("MatMul", KERNEL), ("MatMul", KERNEL[:, :1])
 ABC, TWO = ("a", "b", "c"), ("no", "yes")
-EXPORT = """def export(weights, folder):
-    from tests.unit.fakes.trainers import write_graph
-    write_graph(folder, ["batch", 3], [("MatMul", weights["kernel"])])
-"""
 #: Of the weights that `TRAINER` has after two rounds.
 ANSWERS = X @ (np.eye(3, 2) + np.array([0, 0.5]))
 
@@ -175,7 +171,7 @@ def attached(folder: Path, typed: str):
 
 
 def test_a_simulations_result_and_folder_predict(tmp_path: Path) -> None:
-    result = simulated(tmp_path, TRAINER + EXPORT)
+    result = simulated(tmp_path, TRAINER + ONNX_EXPORT)
     by_file = Models(session_of(tmp_path, [])).predict(tmp_path / "toy.py", X)
     for found in (result.predict(X), edgetrain.predict(tmp_path / "run", X), by_file):
         np.testing.assert_allclose(found.values, softmax(ANSWERS), atol=1e-6)
@@ -200,7 +196,7 @@ def test_without_a_model_every_request_gets_the_remedy(tmp_path: Path) -> None:
 
 def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: Path, monkeypatch) -> None:
     simulated(tmp_path, TRAINER)
-    (file := tmp_path / "toy.py").write_text(TRAINER + EXPORT)
+    (file := tmp_path / "toy.py").write_text(TRAINER + ONNX_EXPORT)
     models, store = Models(session := session_of(tmp_path, [])), session.federation.models
     before = {key: store.get(key) for key in store.keys("models/")}
     with monkeypatch.context() as patch:
@@ -210,7 +206,7 @@ def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: P
     whole = attached(tmp_path, str(file))
     assert {key: store.get(key) for key in before} == before
 
-    file.write_text(TRAINER + EXPORT.replace('weights["kernel"]', '-weights["kernel"]'))
+    file.write_text(TRAINER + ONNX_EXPORT.replace('weights["kernel"]', '-weights["kernel"]'))
     with pytest.raises(UsageError, match="of an earlier export, which answers differently"):
         attached(tmp_path, str(file))
     file.unlink()

@@ -1,0 +1,67 @@
+"""A trainer's `model.onnx` is promoted, served and rolled back, with the grants that the deployment gives."""
+
+import time
+
+import numpy as np
+import pytest
+
+from edgetrain import keys
+from edgetrain.federated.weights import encode
+from edgetrain.sdk.deployment import Deployment
+from edgetrain.sdk.reporter import SILENT
+from tests.unit.fakes.api import FakeVersions
+from tests.unit.fakes.trainers import ONNX_EXPORT, TRAINER, X, simulated
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def kernels(api, tmp_path):
+    """Publish two versions of a trainer that has no `export`, and return the weights of each."""
+    weights, staged = simulated(tmp_path, TRAINER).weights, FakeVersions()
+    folder, kernels = tmp_path / "run/models/models/toy/000001", {1: weights["kernel"], 2: -weights["kernel"]}
+    files = {name: (folder / name).read_bytes() for name in (keys.SPEC_FILE, keys.TRAINER_FILE)}
+    for version, kernel in kernels.items():
+        staged.publish("toy", version, files | {keys.WEIGHTS_FILE: encode({**weights, "kernel": kernel})})
+    models, s3 = api.cloud.federation.models, api.cloud.connection.client("s3")
+    for key in staged.keys(""):
+        models.put_once(key, staged.get(key))
+    yield kernels
+    for key in [*models.keys(keys.models_prefix("toy"))]:
+        s3.delete_object(Bucket=api.outputs.models_bucket, Key=key)
+
+
+def test_a_trainers_versions_are_served_once_their_export_is_attached(api, kernels, tmp_path):
+    operator, file = Deployment(lambda: api.cloud.connection, SILENT), tmp_path / "toy.py"
+    admin = {"Authorization": f"Bearer {api.token_of(api.new_client('edgetrain/admin'))}"}
+
+    def ask(method, path, body=None):
+        return api.request(method, path, json=body, headers=admin)
+
+    def check_live(version):
+        reply = ask("POST", "/predictions?task=toy", {"instances": X.tolist()})
+        assert reply.headers.get("X-Model-Version") == str(version), reply.text
+        expected = 1 / (1 + np.exp(X @ kernels[version] @ [1, -1]))
+        found = [one["probabilities"]["yes"] for one in reply.json()["predictions"]]
+        np.testing.assert_allclose([found, operator.predict("toy", X).values[:, 1]], [expected] * 2, atol=1e-6)
+
+    refused = ask("POST", "/models/toy/promotions", {"version": 1})
+    assert (refused.status_code, "export(weights, folder) that writes model.onnx" in refused.text) == (409, True)
+    file.write_text(TRAINER + ONNX_EXPORT)
+    for version in kernels:
+        operator.models.promote(file, version)
+        check_live(version)
+
+    path = f"/models/toy/promotions/{ask('POST', '/models/toy/promotions', {'version': 1}).json()['id']}"
+    while (promotion := ask("GET", path).json())["status"] == "RUNNING":
+        time.sleep(0.2)
+    assert promotion["error"] is None
+    check_live(1)
+
+    assert ask("GET", "/predictions/toy").json()["shape"] == [3]
+    for listed in (
+        ask("GET", "/models/toy/versions").json()["versions"][0],
+        ask("GET", "/models/toy/2/download").json(),
+    ):
+        assert keys.ONNX_FILE in {entry["name"] for entry in listed["files"]}
+    assert "devices keep their model" in ask("POST", "/models/toy/rollout", {"version": 1}).text
