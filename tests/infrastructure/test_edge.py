@@ -94,6 +94,7 @@ OWN_SCOPES = {
 FEEDBACK = {"SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"}
 CONTRIBUTING = FEEDBACK | {"ListTasks", "GetNextTask", "AddHeartbeat", "AddUpdate"}
 MANIFEST = "models/*/manifest.json"
+ONNX = "models/*/onnx.json"
 LABELS = ("models/*/detector.json", "models/*/task.json", "models/*/served.json")
 ROUND = tuple(f"runs/*/rounds/*/{name}.json" for name in ("cohort", "sealed", "closed", "evaluated", "reported"))
 EXECUTIONS = "arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${StateMachineName}:*"
@@ -184,17 +185,14 @@ GRANTS = {
         *(f"states:{action}Execution {EXECUTIONS}" for action in ("Describe", "Stop")),
     },
     "GetLabels": {
-        *(f"s3:GetObject ${{ModelsBucket.Arn}}/{label}" for label in LABELS),
-        *(f"s3:ListBucket ${{ModelsBucket.Arn}} {key}" for key in (*LABELS, "models/*")),
+        *(f"s3:GetObject ${{ModelsBucket.Arn}}/{label}" for label in (*LABELS, ONNX)),
+        *(f"s3:ListBucket ${{ModelsBucket.Arn}} {key}" for key in (*LABELS, ONNX, "models/*")),
     },
     "GetLatestModel": {
         f"s3:GetObject ${{ModelsBucket.Arn}}/{MANIFEST}",
         *(f"s3:ListBucket ${{ModelsBucket.Arn}} {key}" for key in (MANIFEST, "models/*")),
     },
-    "ListModelVersions": {
-        f"s3:GetObject ${{ModelsBucket.Arn}}/{MANIFEST}",
-        *(f"s3:ListBucket ${{ModelsBucket.Arn}} {key}" for key in (MANIFEST, "models/*")),
-    },
+    "ListModelVersions": {*reads("Models", MANIFEST, ONNX), "s3:ListBucket ${ModelsBucket.Arn} models/*"},
     "DownloadModel": {"s3:GetObject ${ModelsBucket.Arn}/models/*", "s3:ListBucket ${ModelsBucket.Arn} models/*"},
     "ListTasks": {f"s3:{action} programs/*" if "List" in action else f"s3:{action}/programs/*" for action in PROGRAMS},
     # Its role must be allowed to read the objects of the URLs that it signs.
@@ -288,12 +286,12 @@ GRANTS = {
         *rows("GetItem", "ROLLOUTS"),
     },
     "StartPromotion": {
-        *reads("Models", MANIFEST, SERVED),
+        *reads("Models", MANIFEST, ONNX, SERVED),
         "states:StartExecution ${PromotionMachine}",
         f"states:DescribeExecution {EXECUTIONS.replace('StateMachineName', 'PromotionMachine.Name')}",
     },
     "ServeVersion": {
-        *reads("Models", MANIFEST, SERVED),
+        *reads("Models", MANIFEST, ONNX, SERVED),
         f"s3:PutObject ${{ModelsBucket.Arn}}/{SERVED}",
         *ENDPOINTS,
     },

@@ -12,7 +12,7 @@ from tests.walkthroughs.environments import PROJECT, python_with
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return python_with(tmp_path_factory.mktemp("torch"), "torch==2.13.0")
+    return python_with(tmp_path_factory.mktemp("torch"), "torch==2.13.0", "onnxscript==0.7.2")
 
 
 def output_of(*words: str | Path) -> dict:
@@ -25,6 +25,25 @@ def test_an_example_is_short_and_learns(python: Path, name: str) -> None:
     assert len(file.read_text().splitlines()) < 60
     run = output_of(python, "-m", "edgetrain", "simulate", "--task", file, "--rounds", "15", "--json")
     assert run["rounds"][-1]["metrics"]["accuracy"] > 0.75
+
+
+def test_the_network_loads_its_state_dict_and_its_export_answers_alike(python: Path, tmp_path: Path) -> None:
+    file = PROJECT / "examples/own_trainer/torch_digits.py"
+    output_of(python, "-m", "edgetrain", "simulate", "--task", file, "--rounds", "2", "--out", tmp_path, "--json")
+    script = """import runpy, sys, edgetrain, torch
+from safetensors.torch import load_file
+trainer, folder = runpy.run_path(sys.argv[1]), sys.argv[2]
+net, x = trainer["network"]().eval(), trainer["load"]()[0].astype("float32")
+net.load_state_dict(load_file(f"{folder}/state_dict.safetensors"))
+print(abs(edgetrain.predict(folder, x).values - net(torch.as_tensor(x)).softmax(1).detach().numpy()).max())"""
+    assert (
+        float(
+            subprocess.check_output(
+                [python, "-c", script, file, tmp_path], env={**os.environ, "CUDA_VISIBLE_DEVICES": ""}
+            )
+        )
+        < 1e-5
+    )
 
 
 def test_three_strategies_end_where_a_plain_loop_does(python: Path) -> None:
