@@ -13,21 +13,23 @@ from tests.unit.fakes.api import FakeVersions
 from tests.unit.fakes.trainers import ONNX_EXPORT, TRAINER, X, simulated
 
 pytestmark = pytest.mark.slow
+#: Functions remember versions, so no other test may use this name.
+NAMED = TRAINER + 'name = "served-toy"\n'
 
 
 @pytest.fixture
 def kernels(api, tmp_path):
     """Publish two versions of a trainer that has no `export`, and return the weights of each."""
-    weights, staged = simulated(tmp_path, TRAINER).weights, FakeVersions()
-    folder, kernels = tmp_path / "run/models/models/toy/000001", {1: weights["kernel"], 2: -weights["kernel"]}
+    weights, staged = simulated(tmp_path, NAMED).weights, FakeVersions()
+    folder, kernels = tmp_path / "run/models/models/served-toy/000001", {1: weights["kernel"], 2: -weights["kernel"]}
     files = {name: (folder / name).read_bytes() for name in (keys.SPEC_FILE, keys.TRAINER_FILE)}
     for version, kernel in kernels.items():
-        staged.publish("toy", version, files | {keys.WEIGHTS_FILE: encode({**weights, "kernel": kernel})})
+        staged.publish("served-toy", version, files | {keys.WEIGHTS_FILE: encode({**weights, "kernel": kernel})})
     models, s3 = api.cloud.federation.models, api.cloud.connection.client("s3")
     for key in staged.keys(""):
         models.put_once(key, staged.get(key))
     yield kernels
-    for key in [*models.keys(keys.models_prefix("toy"))]:
+    for key in [*models.keys(keys.models_prefix("served-toy"))]:
         s3.delete_object(Bucket=api.outputs.models_bucket, Key=key)
 
 
@@ -39,29 +41,29 @@ def test_a_trainers_versions_are_served_once_their_export_is_attached(api, kerne
         return api.request(method, path, json=body, headers=admin)
 
     def check_live(version):
-        reply = ask("POST", "/predictions?task=toy", {"instances": X.tolist()})
+        reply = ask("POST", "/predictions?task=served-toy", {"instances": X.tolist()})
         assert reply.headers.get("X-Model-Version") == str(version), reply.text
         expected = 1 / (1 + np.exp(X @ kernels[version] @ [1, -1]))
         found = [one["probabilities"]["yes"] for one in reply.json()["predictions"]]
-        np.testing.assert_allclose([found, operator.predict("toy", X).values[:, 1]], [expected] * 2, atol=1e-6)
+        np.testing.assert_allclose([found, operator.predict("served-toy", X).values[:, 1]], [expected] * 2, atol=1e-6)
 
-    refused = ask("POST", "/models/toy/promotions", {"version": 1})
+    refused = ask("POST", "/models/served-toy/promotions", {"version": 1})
     assert (refused.status_code, "export(weights, folder) that writes model.onnx" in refused.text) == (409, True)
-    file.write_text(TRAINER + ONNX_EXPORT)
+    file.write_text(NAMED + ONNX_EXPORT)
     for version in kernels:
         operator.models.promote(file, version)
         check_live(version)
 
-    path = f"/models/toy/promotions/{ask('POST', '/models/toy/promotions', {'version': 1}).json()['id']}"
+    path = f"/models/served-toy/promotions/{ask('POST', '/models/served-toy/promotions', {'version': 1}).json()['id']}"
     while (promotion := ask("GET", path).json())["status"] == "RUNNING":
         time.sleep(0.2)
     assert promotion["error"] is None
     check_live(1)
 
-    assert ask("GET", "/predictions/toy").json()["shape"] == [3]
+    assert ask("GET", "/predictions/served-toy").json()["shape"] == [3]
     for listed in (
-        ask("GET", "/models/toy/versions").json()["versions"][0],
-        ask("GET", "/models/toy/2/download").json(),
+        ask("GET", "/models/served-toy/versions").json()["versions"][0],
+        ask("GET", "/models/served-toy/2/download").json(),
     ):
         assert keys.ONNX_FILE in {entry["name"] for entry in listed["files"]}
-    assert "devices keep their model" in ask("POST", "/models/toy/rollout", {"version": 1}).text
+    assert "devices keep their model" in ask("POST", "/models/served-toy/rollout", {"version": 1}).text
