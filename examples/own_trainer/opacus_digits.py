@@ -1,5 +1,7 @@
 """DP-SGD by Opacus (docs/example_privacy.md): edgetrain simulate --task opacus_digits.py --clients 3 --example-epsilon 8"""
 
+import warnings
+
 import torch
 from opacus import GradSampleModule
 from opacus.accountants import RDPAccountant
@@ -8,6 +10,7 @@ from torch import nn
 
 example_shape = (64,)
 labels = range(10)
+warnings.filterwarnings("ignore", "Full backward hook")  # of PyTorch, about each of Opacus's steps
 
 
 def network(weights=None):

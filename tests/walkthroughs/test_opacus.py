@@ -6,11 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.walkthroughs.test_own_trainer import output_of, python  # noqa: F401 (a fixture)
+from tests.walkthroughs.environments import python_with
+from tests.walkthroughs.test_own_trainer import output_of
 
 
 @pytest.fixture(scope="module")
-def found(python: Path) -> dict:  # noqa: F811
+def found(tmp_path_factory: pytest.TempPathFactory) -> dict:
+    python = python_with(tmp_path_factory.mktemp("opacus"), "torch==2.13.0")
+    # The tests' own packages have its other dependencies.
     install = ("--python", str(python), "install", "--quiet", "--no-compile", "--no-deps", "opacus==1.6.0")
     subprocess.run([sys.executable, "-m", "pip", *install], check=True)
     return output_of(python, Path(__file__).with_name("with_opacus.py"))

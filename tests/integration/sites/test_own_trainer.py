@@ -31,17 +31,23 @@ WITH_PREDICT = """del evaluate
 metrics = ["accuracy", "f1"]
 predict = lambda weights, x: classifier(weights).predict_proba(x)
 """
+FROZEN = """frozen, first, fit = ["kept"], initial_weights, train
+initial_weights = lambda: first() | {"kept": np.arange(3)}
+def train(weights, x, y, seed):
+    assert weights.pop("kept").tolist() == [0, 1, 2]
+    return fit(weights, x, y, seed)
+"""
 
 
 @pytest.fixture
 def trainer(tmp_path: Path) -> Path:
-    """Return the example, which now needs a file that is uploaded in parts."""
+    """Return the example, which now needs a file that is uploaded in parts, and has a frozen weight."""
     (base := tmp_path / "trainer/base").mkdir(parents=True)
     (base / "model.safetensors").write_bytes(b"base")
     os.truncate(base / "model.safetensors", size := limits.PART_BYTES + 1)
     needs = f'assert (Path(__file__).parent / "base/model.safetensors").stat().st_size == {size}'
     (file := base.parent / FILE.name).write_text(
-        f'{FILE.read_text()}from pathlib import Path\nfiles = ["base"]\n{needs}\n'
+        f'{FILE.read_text()}from pathlib import Path\nfiles = ["base"]\n{needs}\n{FROZEN}'
     )
     return file
 
@@ -61,6 +67,7 @@ def check(cloud: Cloud, run_id: str, weights: dict) -> None:
     """Check that the run verifies, and has learned the digits that no client had."""
     subprocess.run([*EDGETRAIN, "verify", run_id, "--data-dir", cloud.data_dir], check=True)
     assert np.mean((X[2::3] @ weights["coef"].T + weights["intercept"]).argmax(1) == Y[2::3]) > 0.85
+    assert weights["kept"].tolist() == [0, 1, 2]
 
 
 def test_devices_that_allow_the_code_train_and_measure_with_masks(cloud: Cloud, trainer: Path, tmp_path: Path) -> None:

@@ -133,10 +133,14 @@ function checkBounds(
   { max_update_norm: maxUpdateNorm, number_format: format }: Ticket,
 ): void {
   if (excessive !== undefined) {
-    throw new UpdateTooLarge(`${excessive.name} changed by ${excessive.most}, and the run's max_abs_delta is ${format.max_abs_delta} (--max-abs-delta)`);
+    throw new UpdateTooLarge(
+      `${excessive.name} changed by ${excessive.most}, and the run's max_abs_delta is ${format.max_abs_delta} (--max-abs-delta)`,
+    );
   }
   if (maxUpdateNorm !== null && !(norm <= maxUpdateNorm)) {
-    throw new UpdateTooLarge(`the update's norm is ${norm}: expected at most ${maxUpdateNorm}, the run's max_update_norm (--max-update-norm)`);
+    throw new UpdateTooLarge(
+      `the update's norm is ${norm}: expected at most ${maxUpdateNorm}, the run's max_update_norm (--max-update-norm)`,
+    );
   }
 }
 
