@@ -229,7 +229,7 @@ def _on_clients(
     client_side = client_side_of(run.client, read_client_code(stores.models, run)) if is_personal and sample else None
     counted = {} if client_side is None else last_updates(stores.runs, run, number)
 
-    def measured(member: ClientData) -> ClientEvaluation:
+    def measured(member: ClientData) -> ClientEvaluation | None:
         data = sessions.stores_of(run.run_id, member.client).data
         x, y = _examples(data, program, member.key, member.sha256)
         examples = after_round(x, number), y
@@ -240,9 +240,11 @@ def _on_clients(
                 program, own_weights(client_side, program.spec, adapted, state), *examples, only_defined=True
             )
         metrics, tested = counted_metrics(program, adapted, *examples)
+        if not tested:  # as its trainer has counted
+            return None
         return ClientEvaluation(client=member.client, examples=tested, metrics=metrics, personal=personal)
 
-    return tuple(one for one in map(measured, sample) if one.examples)
+    return tuple(filter(None, map(measured, sample)))
 
 
 def _may_be_last(run: RunRecord, number: int) -> bool:

@@ -51,6 +51,12 @@ def test_updates_and_metrics_are_weighted_by_the_apps_own_numbers(tmp_path: Path
     assert "2 examples" not in (tmp_path / "run" / "report.html").read_text()
 
 
+def test_a_client_without_test_examples_has_no_part_in_the_metrics(tmp_path: Path) -> None:
+    data = {"c": node_folder(tmp_path / "c", 10, 0), "d": node_folder(tmp_path / "d", 10, 20)}
+    (only,) = simulated(tmp_path, data=data, rounds=1, evaluation_clients=2).run.rounds
+    assert (only.metrics["accuracy"], only.client_metrics["accuracy"].clients) == (pytest.approx(0.2), 1)
+
+
 def test_a_masked_sum_has_room_for_numbers_that_are_not_known_before(tmp_path: Path) -> None:
     more = "count = lambda *_: 1_000_000\nstep = lambda *_: 7.5"
     assert simulated(tmp_path, more, rounds=1, secure_aggregation=True).weights["mean"].item() == 7.5
