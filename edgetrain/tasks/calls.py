@@ -50,7 +50,8 @@ def refuse_trainer(task: Task) -> None:
 def refuse_own_data(task: Task) -> None:
     """Raise `UsageError` if the task takes no examples that Edgetrain has read."""
     if task.reads_own_data:
-        raise UsageError(without_arrays(task.name, "it takes no imported data, tables or arrays"))
+        remedy = "; or simulate its partitions with only --clients N" if task.counts_own_data else ""
+        raise UsageError(without_arrays(task.name, "it takes no imported data, tables or arrays") + remedy)
 
 
 def build_model(task: Task, name: str) -> Any:

@@ -16,6 +16,8 @@ from edgetrain.runtime.trainers.flower_configs import NODE_FILE, Config, Values,
 
 #: The type of a message -> how the names of its records begin for a `client_fn`, before `ins` or `res`.
 OF_CLIENT_FN: Final = {"train": "fit", "evaluate": "evaluate"}
+#: Seconds until a message expires. The round's own deadline comes first.
+LIFETIME: Final = 30 * 86_400.0
 
 
 @dataclass(frozen=True)
@@ -68,7 +70,7 @@ class App:
         arrays = flower.ArrayRecord({name: flower.Array(values) for name, values in weights.items()})
         content = flower.RecordDict(dict(zip(keys, (arrays, flower.ConfigRecord(sent)), strict=True)))
         group = str(settings["round"] or "")
-        metadata = flower.Metadata(1, "1", 0, node_id, "", group, time.time(), flower.DEFAULT_TTL, kind)
+        metadata = flower.Metadata(1, "1", 0, node_id, "", group, time.time(), LIFETIME, kind)
         context = flower.Context(1, node_id, of_node, flower.RecordDict(), of_run)
         try:
             reply = self._app(flower.Message(content=content, metadata=metadata), context)

@@ -3,7 +3,6 @@
 from pathlib import Path
 
 STAND_IN = """from types import SimpleNamespace as Fields
-DEFAULT_TTL = 60
 class Array:
     def __init__(self, values):
         self.numpy = values.copy
