@@ -1,6 +1,7 @@
 """A trainer's functions for a `ClientApp` or a `NumPyClient` of Flower, which Edgetrain does not import (docs/flower.md)."""
 
 import inspect
+import re
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from itertools import takewhile
@@ -18,8 +19,11 @@ from edgetrain.runtime.trainers.supplied import SUPPLIED, Supplied
 
 #: The entries of a training's metrics that are taken as its loss, the first that is there.
 LOSSES: Final = ("train_loss", "loss")
-#: A metric -> what an app's name for it has, such as `eval_acc`.
-USUAL: Final = {"loss": "loss", "accuracy": "acc"}
+#: A metric -> its usual names in apps, such as `eval_acc`.
+USUAL: Final = {
+    name: re.compile(rf"((eval|test|val|valid|validation)[-_])?{ending}")
+    for name, ending in (("loss", "(log_?)?loss"), ("accuracy", "acc(uracy)?"))
+}
 Function = Callable[..., Any]
 
 
@@ -163,11 +167,13 @@ def _report(metrics: Values) -> dict[str, Any]:
 
 
 def _chosen(metrics: Values, names: Mapping[str, str], function: Function | None = None) -> dict[str, Any]:
-    """Return metrics under our `names`. The loss and the accuracy are also found under a usual name, if only one is like theirs."""
+    """Return metrics under our `names`. The loss and the accuracy are also found under a usual name, if there is only one."""
     chosen = {}
     for ours, theirs in names.items():
         found = (
-            [theirs] if theirs in metrics else [name for name in metrics if theirs in USUAL and USUAL[theirs] in name]
+            [theirs]
+            if theirs in metrics
+            else [name for name in metrics if theirs in USUAL and USUAL[theirs].fullmatch(name)]
         )
         if len(found) != 1:
             raise Misused(

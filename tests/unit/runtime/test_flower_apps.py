@@ -149,6 +149,13 @@ def test_a_metric_that_the_app_lacks_is_named(tmp_path: Path) -> None:
         simulated(tmp_path, 'options = {"metrics": ["f1"]}')
 
 
+def test_another_kind_of_accuracy_is_not_taken_for_it(tmp_path: Path) -> None:
+    own = 'MetricRecord({"num-examples": 1, "loss": 1, "top5_acc": 1})'
+    more = f'changed = lambda reply, *_: "own" in reply.content and reply.content.update(own={own}) or reply'
+    with pytest.raises(TaskInvalid, match="expected accuracy, or others"):
+        simulated(tmp_path, more)
+
+
 def test_a_client_side_that_may_use_the_number_of_examples_is_refused(tmp_path: Path) -> None:
     (file := tmp_path / "own.py").write_text(
         "class Own:\n    def init(self, params):\n        return {}\n"
