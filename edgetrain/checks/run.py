@@ -347,7 +347,7 @@ def _first_weights(
             f"base_version is {version}: task {wanted.task!r} does not have this version, or it has no weights"
         )
     before = context.spec(files[keys.SPEC_FILE])
-    if before.trainer is not None and spec.trainer is not None and before.trainer.frozen != spec.trainer.frozen:
+    if (before.trainer and before.trainer.frozen) != (spec.trainer and spec.trainer.frozen):
         raise InvalidRunInput(
             f"base_version is {version}: it was trained with other frozen weights than the task has now: restore these, or download "
             "its state_dict, and let initial_weights return that"

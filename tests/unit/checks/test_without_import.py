@@ -161,6 +161,7 @@ def test_a_run_of_a_trainer_says_if_it_will_have_no_metrics(
     session.check_task = lambda _: None
     check_changes(session, compose("toy", {"devices": 2, **options}))
     assert any("will have no metrics" in note for note in session.notes) == is_told
+    assert any("All weights get noise" in note for note in session.notes) == ("epsilon" in options)
 
 
 class Built(Exception):

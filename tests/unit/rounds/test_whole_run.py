@@ -136,3 +136,8 @@ def test_a_run_begins_with_a_published_version(federation: Federation) -> None:
     federation.stores.models.put(spec, json.dumps(other).encode())  # type: ignore[attr-defined]
     with pytest.raises(InvalidRunInput, match=r"base_version is 1: its model or labels differ from"):
         federation.start("other", run_id="other", base_version=1)
+    frozen = {"file": {"sha256": "0" * 64, "size": 9}, "positions": {"body": 0}}
+    other |= {"trainer": {"file": "toy.py", "code": "0" * 64, "frozen": frozen}}
+    federation.stores.models.put(spec, json.dumps(other).encode())  # type: ignore[attr-defined]
+    with pytest.raises(InvalidRunInput, match="base_version is 1: it was trained with other frozen weights"):
+        federation.start("other", run_id="other", base_version=1)
