@@ -17,7 +17,7 @@ from edgetrain.datasets.owners import client_ids
 from edgetrain.datasets.splits import SPLIT_NAMES, Split
 from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.errors import DataFileInvalid, ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.runtime.own_data import OwnData, Reader
+from edgetrain.runtime.own_data import Inputs, OwnData, Reader
 from edgetrain.runtime.programs import SelfTrainingProgram
 from edgetrain.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.data.task_data import dataset_id_of, sha256_of, store_index, store_part, store_test
@@ -73,7 +73,7 @@ def _folder(what: str, given: Any, expected: str) -> Path:
     if not isinstance(given, str | os.PathLike):
         shown = "missing" if given is None else f"a {type(given).__name__}"
         raise UsageError(f"{what} is {shown}, but the trainer has its own `read`: expected {expected}")
-    folder = from_home(given)
+    folder = from_home(Path(given))
     if not os.fspath(given) or not folder.is_dir():
         raise UsageError(f"{what} is {os.fspath(given)!r}, which is not a folder: expected {expected}")
     return folder
@@ -117,23 +117,22 @@ def store_folders(
     task, program, remarks = built.spec.task, _program_of(built), Remarks()
     examples = _read_clients(program, folders, remarks, progress)
     common = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
-    parts = {
-        key_of: {client: part for client, one in examples.items() if isinstance(part := of(one), OwnData) and len(part)}
-        for key_of, of in ((keys.client_data, lambda one: one.x), (keys.client_test_data, lambda one: one.test_x))
-    }
+    training = _not_empty({client: one.x for client, one in examples.items()})
+    testing = _not_empty({client: one.test_x for client, one in examples.items()})
     source: dict[str, Any] = {"kind": folders.kind, "hold_out": {"share": folders.hold_out.share}}
     source |= {} if common is None else {"test_sha256": sha256_of(common)}
-    digests = [sha256_of(part.encoded()) for split in parts.values() for part in split.values()]
+    digests = [sha256_of(part.encoded()) for part in (*training.values(), *testing.values())]
     dataset_id = dataset_id_of(task, source, digests)
-    clients, tests = (
-        tuple(
+
+    def stored(key_of: Callable[[str, str, str], str], parts: Mapping[str, OwnData]) -> tuple[ClientData, ...]:
+        return tuple(
             store_part(data, key_of(task, dataset_id, client), client, part.encoded(), len(part)).model_copy(
                 update={"is_counted": not built.spec.counts_own_data}
             )
-            for client, part in split.items()
+            for client, part in parts.items()
         )
-        for key_of, split in parts.items()
-    )
+
+    clients, tests = stored(keys.client_data, training), stored(keys.client_test_data, testing)
     if common is None:
         _remark_on_tests(clients, tests, remarks)
     index = DataIndex(
@@ -147,6 +146,10 @@ def store_folders(
         notes=(*folders.notes, *remarks.sentences()),
     )
     return store_index(data, index)
+
+
+def _not_empty(parts: Mapping[str, Inputs]) -> dict[str, OwnData]:
+    return {client: part for client, part in parts.items() if isinstance(part, OwnData) and len(part)}
 
 
 def _program_of(built: BuiltProgram) -> SelfTrainingProgram:
