@@ -46,6 +46,14 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
     return f"{shlex.join([*words, '--input', '-'])} <<< {shlex.quote(document)}"
 
 
+def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: DataIndex, file: str) -> str:
+    """Return the command that simulates a run of the trainer in this `file` on its clients' folders, with placeholders for them."""
+    words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
+    words += ["--test-share", str(data.source["hold_out"]["share"])] if "hold_out" in data.source else []
+    start = shlex.join(["edgetrain", "federate", "--task", run_input.task])
+    return shlex.join(words) + federate_command(run_input, defaults).removeprefix(start)
+
+
 def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...]:
     """Return the commands that recreate the data set, as far as its index describes them; `model` is the task's model for clients."""
     if data.dataset_id == AT_SITES:

@@ -12,7 +12,7 @@ from edgetrain.reporting import numbers, prices
 from edgetrain.reporting.charts import Chart, Line, draw
 from edgetrain.reporting.costs import Cost, batches, bytes_out_of_clients
 from edgetrain.reporting.markup import Markup, element, facts_list, folded, table
-from edgetrain.reporting.reproduce import federate_command, flat, import_commands
+from edgetrain.reporting.reproduce import federate_command, flat, import_commands, simulate_command
 from edgetrain.reporting.sections import section
 
 
@@ -243,18 +243,19 @@ def _short(source: Mapping[str, Any]) -> dict[str, Any]:
 
 def again(facts: RunFacts) -> Markup:
     """Build the section about reproducing and verifying the run."""
-    record = facts.record
+    record, trainer, where = facts.record, facts.spec.trainer, "in a cloud without this run"
+    if trainer is not None and trainer.reads and facts.data.clients:
+        where, commands = (
+            "on the same folders",
+            [simulate_command(record.input, record.defaults, facts.data, trainer.file)],
+        )
+    else:
+        commands = [*import_commands(facts.data, facts.spec.model), federate_command(record.input, record.defaults)]
     return section(
         "again",
         "Reproduce and verify",
-        element("p", f"With edgetrain {record.code_version}, in a cloud without this run:"),
-        [
-            command(arguments)
-            for arguments in (
-                *import_commands(facts.data, facts.spec.model),
-                federate_command(record.input, record.defaults),
-            )
-        ],
+        element("p", f"With edgetrain {record.code_version}, {where}:"),
+        [command(arguments) for arguments in commands],
         element(
             "p",
             "A private run draws new noise and new clients, so it gives another model."

@@ -119,7 +119,8 @@ def store_folders(
     common = None if folders.test is None else _read_test(program, folders.test, examples, remarks).encoded()
     training = _not_empty({client: one.x for client, one in examples.items()})
     testing = _not_empty({client: one.test_x for client, one in examples.items()})
-    source: dict[str, Any] = {"kind": folders.kind, "hold_out": {"share": folders.hold_out.share}}
+    source: dict[str, Any] = {"kind": folders.kind}
+    source |= {} if folders.test_share is None else {"hold_out": {"share": folders.test_share}}
     source |= {} if common is None else {"test_sha256": sha256_of(common)}
     digests = [sha256_of(part.encoded()) for part in (*training.values(), *testing.values())]
     dataset_id = dataset_id_of(task, source, digests)

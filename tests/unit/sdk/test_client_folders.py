@@ -57,7 +57,9 @@ def test_clients_train_and_measure_on_their_own_folders(root: Path) -> None:
         "Client ids, which reports and `data erase` use: Köln is Koln, North Pole is North-Pole",
         "Clients for which read returns no examples to train on, left out: 1 (empty)",
     )
-    assert f"on {len(tested)} examples in the clients&#x27; own test sets" in (kept / "report.html").read_text()
+    page = (kept / "report.html").read_text()
+    assert f"on {len(tested)} examples in the clients&#x27; own test sets" in page
+    assert "edgetrain simulate --task mean.py --data DIR --rounds 1 --clients-per-round 3 " in page
     verdict = verify_run(FolderStore(kept / "runs"), FolderStore(kept / "models"), result.run.run_id)
     assert (verdict.findings, [one.recomputed for one in verdict.rounds]) == ((), [True])
 
