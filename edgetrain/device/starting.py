@@ -173,9 +173,8 @@ def open_training(
 
 
 def _examples(data: Path, terms: Terms, say: Callable[[str], None]) -> DataFolder:
-    return DataFolder(
-        data, say, None if terms.home is None else terms.rules.read, may_be_own=bool(terms.rules.trainers)
-    )
+    may_be_own = bool(terms.rules.trainers) and not terms.takes_arrays
+    return DataFolder(data, say, None if terms.home is None else terms.rules.read, may_be_own=may_be_own)
 
 
 @contextmanager

@@ -32,6 +32,8 @@ class Terms:
     policy: SitePolicy
     home: Path | None = None
     no_metrics: bool = False
+    #: Whether it is known that no allowed trainer reads the files itself.
+    takes_arrays: bool = False
 
     @property
     def rules(self) -> TaskPolicy:
@@ -75,6 +77,7 @@ def terms_of_options(
     delta: float | None = None,
     codes: tuple[str, ...] = (),
     no_metrics: bool = False,
+    takes_arrays: bool = False,
 ) -> Terms:
     """Return the policy that allows all that these options do not forbid.
 
@@ -102,4 +105,4 @@ def terms_of_options(
     except ValidationError as error:
         raise UsageError(f"--mask-keeper is {mask_keeper!r}: expected the keeper's whole public key") from error
     policy = SitePolicy(max_epsilon=max_epsilon, delta=delta or DEFAULT_DELTA, tasks={task: rules})
-    return Terms(task, policy, no_metrics=no_metrics)
+    return Terms(task, policy, no_metrics=no_metrics, takes_arrays=takes_arrays)

@@ -1,12 +1,14 @@
 """Read a user's Python file without executing it: the file, the modules in its folder that it imports, and models that it reads."""
 
 import ast
+import dis
 import hashlib
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from importlib.util import resolve_name
 from pathlib import Path
+from types import CodeType
 from typing import Final
 
 from edgetrain import limits
@@ -87,6 +89,21 @@ def tree_of(source: bytes) -> ast.Module:
         return ast.parse(source)
     except (SyntaxError, ValueError):
         return ast.Module([], [])
+
+
+def globals_read(source: bytes) -> frozenset[str]:
+    """Return the global names whose values a source uses anywhere, without executing it. One with a mistake has none."""
+    try:
+        return frozenset(_loaded(compile(tree_of(source), "", "exec", dont_inherit=True)))
+    except SyntaxError:
+        return frozenset()
+
+
+def _loaded(code: CodeType) -> Iterator[str]:
+    yield from (step.argval for step in dis.get_instructions(code) if step.opname in ("LOAD_GLOBAL", "LOAD_NAME"))
+    for inner in code.co_consts:
+        if isinstance(inner, CodeType):
+            yield from _loaded(inner)
 
 
 def entry_of(file: Path) -> TrainerFile:

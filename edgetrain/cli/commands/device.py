@@ -351,13 +351,19 @@ def _refuse_without_training(**options: object) -> None:
 
 def _terms(task: str, data: Path | None, allowed: _Allowed, option: str) -> tuple[Path, "Terms"]:
     """Return the folder with the examples, and what the options for training allow. `option` is the one that gives `data`."""
-    from edgetrain.device.allowed_code import sha256_of_code
+    from edgetrain.device.allowed_code import allowed_code
     from edgetrain.device.terms import terms_of_options
 
     policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics = allowed
-    codes = tuple(map(sha256_of_code, allow_code or ()))
+    codes = [allowed_code(given) for given in allow_code or ()]
     terms = terms_of_options(
-        task, mask_keeper=mask_keeper, max_epsilon=max_epsilon, delta=delta, codes=codes, no_metrics=no_metrics
+        task,
+        mask_keeper=mask_keeper,
+        max_epsilon=max_epsilon,
+        delta=delta,
+        codes=tuple(code.sha256 for code in codes),
+        no_metrics=no_metrics,
+        takes_arrays=not any(code.may_read for code in codes),
     )
     if policy is not None:
         from edgetrain.sdk.sites.device_policy import terms_of_policy

@@ -4,6 +4,8 @@ import ast
 from collections.abc import Iterator, Mapping
 from typing import Final
 
+from edgetrain.text.python_sources import tree_of
+
 EXPORT: Final = "export"
 #: Functions that do not decide what trained weights mean, so they may change between a run and its export.
 BESIDE_THE_MODEL: Final = frozenset({EXPORT, "train", "evaluate", "predict", "read", "load"})
@@ -11,7 +13,16 @@ BESIDE_THE_MODEL: Final = frozenset({EXPORT, "train", "evaluate", "predict", "re
 
 def has_export(source: bytes) -> bool:
     """Return whether a file defines or imports the name `export`."""
-    return any(EXPORT in _names(statement) for statement in _statements(source))
+    return any(EXPORT in _names(statement) for statement in tree_of(source).body)
+
+
+def may_read(main: str, files: Mapping[str, bytes]) -> bool:
+    """Return whether these files may be a trainer that reads its own data: by its `read`, or as a `ClientApp`."""
+    if any("example_shape" in _names(statement) for statement in tree_of(files[main]).body):
+        return False
+    nodes = (node for source in files.values() for node in ast.walk(tree_of(source)))
+    has_read = any(isinstance(node, ast.stmt) and "read" in _names(node) for node in nodes)
+    return has_read or any(b"from_flower" in source for source in files.values())
 
 
 def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str | None:
@@ -34,16 +45,9 @@ def model_change(trained: Mapping[str, bytes], now: Mapping[str, bytes]) -> str 
     return None
 
 
-def _statements(source: bytes) -> list[ast.stmt]:
-    try:
-        return ast.parse(source).body
-    except (SyntaxError, ValueError):  # such a module cannot have been imported
-        return []
-
-
 def _of_the_model(source: bytes) -> Iterator[ast.stmt]:
     """Yield a file's statements without its docstring and the functions `BESIDE_THE_MODEL`. Each imported name is one statement."""
-    for statement in _statements(source):
+    for statement in tree_of(source).body:
         if isinstance(statement, ast.Import | ast.ImportFrom):
             parts: list[ast.stmt] = [
                 type(statement)(**{**vars(statement), "names": [alias]}) for alias in statement.names

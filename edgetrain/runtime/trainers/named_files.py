@@ -12,44 +12,35 @@ from edgetrain import limits
 from edgetrain.contracts.trainers import is_inside
 from edgetrain.errors import DataFileInvalid, TaskInvalid
 from edgetrain.text.folders import files_below
-from edgetrain.text.python_sources import tree_of
+from edgetrain.text.python_sources import globals_read, tree_of
 
 FILES: Final = "files"
-EXPECTED: Final = (
-    'expected one literal list of the files and folders beside the code that clients need, such as files = ["config.json", "base"]. '
-    "If it means something else, rename it"
-)
 #: Python writes these folders next to modules.
 BYTECODE: Final = "__pycache__"
 
 
-def declared(file: Path, source: bytes) -> tuple[str, ...] | None:
-    """Return the entries of a source's `files`, or None if it has no such variable.
+def declared(source: bytes) -> tuple[str, ...] | None:
+    """Return the entries of a source's `files`, if that is one literal list of strings which the code does not use.
 
-    Raises:
-        TaskInvalid: it is not assigned once, or is not a literal list of strings.
+    Any other variable of this name is the code's own, and may list data, which must not reach clients.
     """
-    found = [node for node in tree_of(source).body if _assigns_files(node)]
-    if not found:
+    found = _assignments(tree_of(source))
+    node = found[0] if len(found) == 1 else None
+    if not isinstance(node, ast.Assign | ast.AnnAssign) or not isinstance(node.value, ast.List | ast.Tuple):
         return None
-    node = found[-1]
-    value = node.value if isinstance(node, ast.Assign | ast.AnnAssign) and len(found) == 1 else None
-    if isinstance(value, ast.List | ast.Tuple):
-        texts = [one.value for one in value.elts if isinstance(one, ast.Constant) and isinstance(one.value, str)]
-        if len(texts) == len(value.elts):
-            return tuple(texts)
-    raise TaskInvalid(f"{file}, line {node.lineno}: files cannot be read without executing the file: {EXPECTED}")
+    targets, entries = node.targets if isinstance(node, ast.Assign) else [node.target], node.value.elts
+    texts = [one.value for one in entries if isinstance(one, ast.Constant) and isinstance(one.value, str)]
+    is_literal = len(texts) == len(entries) and all(isinstance(target, ast.Name) for target in targets)
+    return tuple(texts) if is_literal and FILES not in globals_read(source) else None
 
 
-def check_executed(file: Path, source: bytes, variables: Mapping[str, object]) -> None:
-    """Check that executing a source has left `files` as `declared` reads it.
-
-    Raises:
-        TaskInvalid: the code has changed the list, or has made it in another way.
-    """
-    value, entries = variables.get(FILES), declared(file, source)
-    if (tuple(value) if isinstance(value, list | tuple) else None) != entries:
-        raise TaskInvalid(f"{file}: files is set or changed while the file is executed: {EXPECTED}")
+def remarks_on_own_list(source: bytes) -> Iterator[str]:
+    """Yield a sentence if a source has a variable `files` that does not list what clients get."""
+    if (found := _assignments(tree_of(source))) and declared(source) is None:
+        yield (
+            f"Clients get nothing of `files` (line {found[0].lineno}), which is taken for a variable of your own. To send them files, "
+            'write one literal list that the code does not use, such as files = ["config.json", "base"].'
+        )
 
 
 def named_files(file: Path, source: bytes) -> dict[str, Path]:
@@ -59,7 +50,7 @@ def named_files(file: Path, source: bytes) -> dict[str, Path]:
         TaskInvalid: an entry is outside the folder or has no files, or there are too many.
     """
     folder, found = file.parent, dict[str, Path]()
-    for entry in declared(file, source) or ():
+    for entry in declared(source) or ():
         where, name = f"{file}: files has {entry!r}", PurePosixPath(entry).as_posix()
         if not is_inside(name):
             raise TaskInvalid(
@@ -104,11 +95,15 @@ def _left_out(folder: Path, sources: Mapping[str, bytes], sent: Collection[str])
     return sorted(name for name in found if not any(f"{one}/".startswith(f"{name}/") for one in sent))
 
 
-def _assigns_files(node: ast.stmt) -> bool:
-    if isinstance(node, ast.Assign):
-        return any(isinstance(target, ast.Name) and target.id == FILES for target in node.targets)
-    is_set = isinstance(node, ast.AugAssign | ast.AnnAssign) and node.value is not None
-    return is_set and getattr(getattr(node, "target", None), "id", None) == FILES
+def _assignments(tree: ast.Module) -> list[ast.stmt]:
+    """Return the statements outside functions and classes that set `files`."""
+    return [
+        statement
+        for statement in tree.body
+        if not isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef)
+        for node in ast.walk(statement)
+        if isinstance(node, ast.Name) and node.id == FILES and isinstance(node.ctx, ast.Store)
+    ]
 
 
 def _files_at(place: Path, where: str) -> Iterator[Path]:

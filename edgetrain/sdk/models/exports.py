@@ -83,7 +83,7 @@ class Exporter:
         """Let the trainer's `export` write into an empty folder.
 
         Raises:
-            NoExport: there is none here.
+            NoExport: there is none here; or one fails that has no parameter `folder`, and so may be meant for something else.
             TaskInvalid: it fails, or writes nothing.
         """
         task = self.task()
@@ -96,10 +96,15 @@ class Exporter:
             (signature := inspect.signature(function)).bind(given, folder)
         except TypeError as error:
             raise NoExport(f"{task.code.main}: export takes {signature}: expected export(weights, folder)") from error
-        with blamed(EXPORT, function, task.paths, TaskInvalid), seeded(0):
-            function(given, folder.absolute())
-            if not any(path.is_file() for path in folder.rglob("*")):
-                raise Misused("export has written no file: expected files in its argument `folder`")
+        try:
+            with blamed(EXPORT, function, task.paths, TaskInvalid), seeded(0):
+                function(given, folder.absolute())
+                if not any(path.is_file() for path in folder.rglob("*")):
+                    raise Misused("export has written no file: expected files in its argument `folder`")
+        except TaskInvalid as error:
+            if "folder" in signature.parameters:
+                raise
+            raise NoExport(f"{error}. It takes {signature}: expected export(weights, folder)") from error
 
     def exported_onnx(self, weights: Weights) -> dict[str, bytes]:
         """Call `export`, and return the `ONNX_FILES` of its model.
@@ -108,9 +113,9 @@ class Exporter:
             NoExport: there is no `export` here that writes a `model.onnx`.
             TaskInvalid: it fails, or its model does not fit the task.
         """
-        with tempfile.TemporaryDirectory(prefix="edgetrain-") as name:
-            self.export(weights, Path(name))
-            return self._onnx_in(Path(name))
+        with _empty_folder() as fresh:
+            self.export(weights, fresh)
+            return self._onnx_in(fresh)
 
     def runnable(self, weights: Callable[[], Weights]) -> dict[str, bytes]:
         """Return the files from which a predictor is loaded: with the attached `model.onnx`, or else with that of `export`.
@@ -176,9 +181,9 @@ class Exporter:
     @contextmanager
     def _exported(self, weights: Weights, folder: Path) -> Iterator[Path]:
         """Yield a new folder with the trainer's own form, and afterwards move its files into the subfolder of `folder`."""
-        with tempfile.TemporaryDirectory(dir=folder, prefix=".export.") as name:
+        with _empty_folder(folder) as fresh:
             try:
-                self.export(weights, fresh := Path(name))
+                self.export(weights, fresh)
             except TaskInvalid as error:
                 raise TaskInvalid(f"{error}; the weights are in {folder / keys.STATE_DICT_FILE}") from error
             yield fresh
@@ -230,6 +235,14 @@ def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: byt
             f"version's {keys.TRAINER_FILE}. You may add export to it, and whatever that needs"
         )
     return task
+
+
+@contextmanager
+def _empty_folder(parent: Path | None = None) -> Iterator[Path]:
+    """Yield a temporary folder. What code writes beside it, by adding an ending to its path, is removed too."""
+    with tempfile.TemporaryDirectory(dir=parent, prefix=".edgetrain-export-") as name:
+        (folder := Path(name) / EXPORT_FOLDER).mkdir()
+        yield folder
 
 
 def _without_export(trainer: TrainerSpec) -> NoExport:

@@ -20,15 +20,23 @@ from edgetrain.runtime.trainers.arrays import Array, by_name, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.frozen_weights import frozen_names
-from edgetrain.runtime.trainers.named_files import check_executed
+from edgetrain.runtime.trainers.named_files import remarks_on_own_list
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
 from edgetrain.runtime.trainers.reading import read_parameters
 from edgetrain.runtime.trainers.supplied import complete
 from edgetrain.tables import Columns
 from edgetrain.tasks.base import Examples, columns_of
 from edgetrain.tasks.files.model_file import MODEL, NUMBER, ShortTask
-from edgetrain.tasks.files.trainer_measuring import has_predict, measuring_of
-from edgetrain.tasks.files.trainer_variables import Mentions, check_unused, shapes_of, statistics_of
+from edgetrain.tasks.files.trainer_measuring import has_predict, measuring_of, remarks_on_predict
+from edgetrain.tasks.files.trainer_variables import (
+    Mentions,
+    frozen_of,
+    remarks_on_frozen,
+    remarks_on_unused,
+    shapes_of,
+    statistics_of,
+)
+from edgetrain.text.python_sources import globals_read
 
 FUNCTIONS: Final = ("initial_weights", "train", "evaluate")
 #: The same for a file that returns its answers.
@@ -63,6 +71,8 @@ class TrainerTask(ShortTask):
     statistics: ClassVar[tuple[str, ...] | None]
     #: The file's `export(weights, folder)`, if it has one.
     export: ClassVar[Callable[..., Any] | None]
+    #: Sentences about names in the file that do not have the effect which they suggest.
+    remarks: ClassVar[tuple[str, ...]]
 
     @property
     def paths(self) -> list[str]:
@@ -138,8 +148,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         )
     supplied = complete(module)
     code, reads = code_of(full), _has_read(module)
-    mentions = Mentions.of(code.files.values())
-    predicts = has_predict(defined, mentions, path, reads=reads)
+    mentions, used = Mentions.of(code.files.values()), globals_read(code.files[code.main])
+    predicts = has_predict(defined, mentions, reads=reads)
     with blamed("its definition", None, [str(path)], TaskInvalid):
         _check_call(module, "initial_weights", ())
         supplied.check(module, full.parent, code.named)
@@ -173,9 +183,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         raise TaskInvalid(
             f"{path}: train takes correct and proximal_mu: expected only correct, which adds FedProx's term"
         )
-    check_unused(defined, mentions, path, takes_weights=SAMPLE_WEIGHT in parameters)
     example = _without_example(module, parameters, path) if reads else _example(defined, path)
-    check_executed(path, code.files[code.main], defined)
     attributes: dict[str, Any] = {
         "title": re.sub(r"[-_]+", " ", str(name)).strip().capitalize(),
         "preprocessing": {},
@@ -193,26 +201,20 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "takes": tuple(parameters),
         "uses_sgd": uses_sgd,
         "counts_own_data": supplied.read is not None,
-        "statistics": statistics_of(defined),
-        "frozen": _frozen(defined.get("frozen", ()), path),
+        "statistics": statistics_of(defined, used),
+        "frozen": frozen_of(defined, used, path),
+        "remarks": (
+            *remarks_on_own_list(code.files[code.main]),
+            *remarks_on_frozen(defined, used),
+            *remarks_on_predict(defined, mentions, predicts=predicts),
+            *remarks_on_unused(defined, mentions, takes_weights=SAMPLE_WEIGHT in parameters),
+        ),
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
         "_build": staticmethod(module.initial_weights),
         "_load": staticmethod(seeded(0)(module.load)) if callable(defined.get("load")) else None,
         "__module__": module.__name__,
     }
     return type(path.stem, (TrainerTask,), attributes)
-
-
-def _frozen(given: Any, path: Path) -> tuple[str, ...]:
-    """Return the patterns in a file's `frozen`. A variable of that name which is neither text nor a list has another meaning."""
-    if isinstance(given, list | tuple | set | frozenset) and all(isinstance(pattern, str) for pattern in given):
-        return tuple(sorted(given))
-    if isinstance(given, str | list | tuple | set | frozenset):
-        raise TaskInvalid(
-            f'{path}: frozen is {str(given)[:60]}: expected a list of names or patterns, such as frozen = ["backbone.*"]. If it means '
-            "something else, rename it"
-        )
-    return ()
 
 
 def _has_read(module: ModuleType) -> bool:

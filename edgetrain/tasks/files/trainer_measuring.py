@@ -1,7 +1,6 @@
 """How a trainer's file is measured: by the numbers of its `evaluate`, or exactly, from the answers of its `predict`."""
 
-import warnings
-from collections.abc import Mapping, Sized
+from collections.abc import Iterator, Mapping, Sized
 from pathlib import Path
 from typing import Any
 
@@ -13,22 +12,22 @@ from edgetrain.tasks.files.trainer_variables import Mentions
 from edgetrain.tasks.kinds import METRICS_OF_KIND
 
 
-def has_predict(defined: Mapping[str, Any], mentions: Mentions, path: Path, *, reads: bool) -> bool:
+def has_predict(defined: Mapping[str, Any], mentions: Mentions, *, reads: bool) -> bool:
     """Return whether a file's `predict` is for Edgetrain. One whose `evaluate` returns all metrics may use the name for a helper."""
     if not callable(defined.get("predict")):
         return False
     if reads or not callable(defined.get("evaluate")):
         return True
-    known = [name for name in _metrics_of(defined) if _is_known(name)]
-    if known and "metrics" not in mentions.names and not set(known) <= mentions.words:
-        return True
-    if "predict" not in mentions.names:
+    known = _known_metrics(defined)
+    return bool(known) and "metrics" not in mentions.names and not set(known) <= mentions.words
+
+
+def remarks_on_predict(defined: Mapping[str, Any], mentions: Mentions, *, predicts: bool) -> Iterator[str]:
+    """Yield a sentence if neither Edgetrain nor the code calls a file's `predict`."""
+    if not predicts and callable(defined.get("predict")) and "predict" not in mentions.names:
+        known = _known_metrics(defined)
         remedy = f"remove {', '.join(known)} from evaluate" if known else "add one such as accuracy to `metrics`"
-        warnings.warn(
-            f"{path}: predict is not called, because evaluate returns all metrics: {remedy} to get exact ones",
-            stacklevel=1,
-        )
-    return False
+        yield f"`predict` is not called, because evaluate returns all metrics: {remedy} to get exact ones."
 
 
 def measuring_of(defined: Mapping[str, Any], labels: Any, path: Path, *, predicts: bool) -> dict[str, Any]:
@@ -67,6 +66,10 @@ def _metrics_of(defined: Mapping[str, Any]) -> tuple[Any, ...]:
     )
     given = defined.get("metrics", usual)
     return tuple(given) if isinstance(given, tuple | list) else (given,)
+
+
+def _known_metrics(defined: Mapping[str, Any]) -> list[str]:
+    return [name for name in _metrics_of(defined) if _is_known(name)]
 
 
 def _is_known(name: Any) -> bool:

@@ -1,17 +1,14 @@
-"""The variables of a Keras task's file in that of a trainer: each has its effect, belongs to the trainer's own code, or is refused."""
+"""The optional variables of a trainer's file: each has its effect, belongs to the trainer's own code, or is named as having none."""
 
 import ast
-import dis
-from collections.abc import Iterable, Iterator, KeysView, Mapping, Sized
-from contextlib import suppress
+from collections.abc import Collection, Iterator, KeysView, Mapping, Sized
 from dataclasses import dataclass
 from pathlib import Path
-from types import CodeType
 from typing import Any, Final, Self
 
 from edgetrain.contracts import TensorSpec, TrainingDefaults
 from edgetrain.errors import TaskInvalid
-from edgetrain.text.python_sources import tree_of
+from edgetrain.text.python_sources import globals_read, tree_of
 
 #: Variables that only a Keras task's file has -> their types there, and what a trainer does instead.
 OF_KERAS: Final[dict[str, tuple[tuple[type, ...], str]]] = {
@@ -30,26 +27,16 @@ class Mentions:
     words: frozenset[str]
 
     @classmethod
-    def of(cls, sources: Iterable[bytes]) -> Self:
+    def of(cls, sources: Collection[bytes]) -> Self:
         """Parse the sources."""
-        trees, names = list(map(tree_of, sources)), set[str]()
-        for tree in trees:
-            with suppress(SyntaxError):  # executing it gives a better message
-                names.update(_globals_read(compile(tree, "", "exec", dont_inherit=True)))
+        trees = map(tree_of, sources)
         nodes = [node for tree in trees for one in tree.body if not _assigns_metrics(one) for node in ast.walk(one)]
         texts = (node.value for node in nodes if isinstance(node, ast.Constant))
         keywords = (node.arg for node in nodes if isinstance(node, ast.keyword))
         return cls(
-            frozenset(names),
+            frozenset(name for source in sources for name in globals_read(source)),
             frozenset(word for word in (*texts, *keywords) if isinstance(word, str)),
         )
-
-
-def _globals_read(code: CodeType) -> Iterator[str]:
-    yield from (step.argval for step in dis.get_instructions(code) if step.opname in ("LOAD_GLOBAL", "LOAD_NAME"))
-    for inner in code.co_consts:
-        if isinstance(inner, CodeType):
-            yield from _globals_read(inner)
 
 
 def _assigns_metrics(node: ast.stmt) -> bool:
@@ -58,19 +45,50 @@ def _assigns_metrics(node: ast.stmt) -> bool:
     return "metrics" in names
 
 
-def check_unused(defined: Mapping[str, Any], mentions: Mentions, path: Path, *, takes_weights: bool) -> None:
-    """Raise `TaskInvalid` if a file sets what only Keras tasks have, and its code does not use that variable either."""
+def remarks_on_unused(defined: Mapping[str, Any], mentions: Mentions, *, takes_weights: bool) -> Iterator[str]:
+    """Yield a sentence for each variable that only Keras tasks have, and that the file's code does not use either."""
     remedies = {name: remedy for name, (types, remedy) in OF_KERAS.items() if isinstance(defined.get(name), types)}
     if defined.get("weighted") is True and not takes_weights:
         remedies["weighted"] = "give train the parameter sample_weight"
     for name, remedy in remedies.items():
         if name not in mentions.names:
-            raise TaskInvalid(f"{path}: {name} is set, but has no effect on a trainer: {remedy}")
+            yield f"`{name}` is set, but has no effect on a trainer: {remedy}."
 
 
-def statistics_of(defined: Mapping[str, Any]) -> tuple[str, ...] | None:
-    """Return the weights that a file names as statistics, if it does. It may also have imported the module of this name."""
+def frozen_of(defined: Mapping[str, Any], used: Collection[str], path: Path) -> tuple[str, ...]:
+    """Return the patterns in a file's `frozen`. The variable is the code's own if that has `used` it, or if it is neither text nor a list.
+
+    Raises:
+        TaskInvalid: it is not a list of strings.
+    """
+    given = defined.get("frozen")
+    if "frozen" in used or not isinstance(given, str | list | tuple | set | frozenset):
+        return ()
+    if not _are_names(given):
+        raise TaskInvalid(
+            f'{path}: frozen is {str(given)[:60]}: expected a list of names or patterns, such as frozen = ["backbone.*"]'
+        )
+    return tuple(sorted(given))
+
+
+def remarks_on_frozen(defined: Mapping[str, Any], used: Collection[str]) -> Iterator[str]:
+    """Yield a sentence if a file's `frozen` may be meant for Edgetrain, but is taken for the code's own."""
+    if "frozen" in used and (given := defined.get("frozen")) and _are_names(given):
+        yield (
+            "`frozen` keeps no weights from travelling, because the code uses it as a variable of its own. If it should, give the code "
+            'another name: frozen = FIXED = ["backbone.*"].'
+        )
+
+
+def _are_names(given: Any) -> bool:
+    return isinstance(given, list | tuple | set | frozenset) and all(isinstance(name, str) for name in given)
+
+
+def statistics_of(defined: Mapping[str, Any], used: Collection[str]) -> tuple[str, ...] | None:
+    """Return the weights that a file names as statistics, if it does. What the code has `used` is its own, unless it is a list."""
     given = defined.get("statistics")
+    if "statistics" in used and not isinstance(given, tuple | list):
+        return None
     if isinstance(given, str):
         return (given,)
     return tuple(map(str, given)) if isinstance(given, tuple | list | set | frozenset | KeysView) else None

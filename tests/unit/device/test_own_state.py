@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import ClientHalf, CountedUpdate
-from edgetrain.device.allowed_code import sha256_of_code
+from edgetrain.device.allowed_code import allowed_code
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
 from tests.unit.device.conftest import Client
@@ -64,6 +64,6 @@ def test_code_that_the_owner_has_not_allowed_is_not_even_downloaded(client: Clie
 
 def test_code_is_allowed_by_its_file_or_its_hash(tmp_path):
     (file := tmp_path / "counting.py").write_bytes(CODE)
-    assert sha256_of_code(str(file)) == sha256_of_code(f" {SHA256.upper()}") == SHA256
+    assert allowed_code(str(file)).sha256 == allowed_code(f" {SHA256.upper()}").sha256 == SHA256
     with pytest.raises(UsageError, match="expected a file"):
-        sha256_of_code(SHA256[:12])
+        allowed_code(SHA256[:12])

@@ -2,6 +2,7 @@
 
 import hashlib
 import time
+from contextlib import nullcontext
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -124,6 +125,26 @@ def test_a_device_without_allowed_code_says_why_it_cannot_use_the_files(tmp_path
     with pytest.raises(DataFileInvalid, match="reads its own data, allow its code"):
         DataFolder(tmp_path, print)
     assert len(DataFolder(tmp_path, print, may_be_own=True)) == 1
+
+
+@pytest.mark.parametrize(
+    ("source", "may_read"),
+    [
+        ("example_shape, labels = (3,), range(2)\nread = open", False),
+        ("def after_training(update): return open('a').read()", False),
+        ("if True:\n    from os import read", True),
+        ("train = edgetrain.from_flower(app)", True),
+    ],
+)
+def test_a_device_checks_its_files_at_once_unless_its_code_may_read_them(
+    client: Client, source: str, may_read: bool
+) -> None:
+    device, data = WithOptions(client), numbers_in(client.folder / "broken", range(0))
+    (data / "a.npz").write_text("no arrays")
+    client.cloud.now = time.time()
+    (file := client.folder / "code.py").write_text(source)
+    with nullcontext() if may_read else pytest.raises(DataFileInvalid, match=r"a\.npz"):
+        device._train(data=data, allow_code=[str(file)])
 
 
 def test_a_limit_on_epsilon_adds_noise_to_the_update(client: Client) -> None:

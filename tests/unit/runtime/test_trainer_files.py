@@ -13,7 +13,7 @@ import pytest
 
 import edgetrain
 from edgetrain import keys, limits
-from edgetrain.device.allowed_code import sha256_of_code
+from edgetrain.device.allowed_code import allowed_code
 from edgetrain.errors import ProgramInvalid, TaskChanged, TaskInvalid
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.modules import anew
@@ -94,6 +94,7 @@ def test_code_that_would_miss_a_file_silently_gets_a_remark(
         ('files: list[str] = ["*.json", "**/*.safetensors"]', ["base/model.safetensors", "config.json"]),
         ('files = ["parts", "base/.lock"]', ["base/.lock"]),
         ("files = []", []),
+        ('files = NAMES = ["base"]; first = lambda files=NAMES: files[0]', ["base/model.safetensors"]),
     ],
 )
 def test_files_folders_and_patterns(tmp_path: Path, line: str, named: list[str]) -> None:
@@ -114,11 +115,6 @@ def test_files_folders_and_patterns(tmp_path: Path, line: str, named: list[str])
         ('files = ["empty"]', "files has 'empty', but .* has no such files"),
         ('files = ["broken"]', "files has 'broken', but .*link is neither a file nor a link to one"),
         ('files = ["many"]', "files has 'many', which makes more than 100 files"),
-        ('files = "base"', "line 4: files cannot be read without executing the file: expected one literal list"),
-        ('files = [name for name in ["base"]]', "line 4: files cannot be read"),
-        ('files = []; files += ["base"]', "line 4: files cannot be read"),
-        ('files = []; files.append("base")', "files is set or changed while the file is executed"),
-        ('if True: files = ["base"]', "files is set or changed while the file is executed"),
     ],
 )
 def test_a_wrong_list_is_refused_by_name(tmp_path: Path, line: str, message: str) -> None:
@@ -136,7 +132,7 @@ def test_the_hash_covers_contents_and_paths_and_is_unchanged_without_files(tmp_p
     file, models = trainer_in(tmp_path / "app"), MemoryStore()
     first = built_from(file)
     upload_program(models, "toy", first.program_id, first.files)
-    assert sha256_of_code(str(trainer_in(tmp_path / "copy"))) == first.spec.trainer.code
+    assert allowed_code(str(trainer_in(tmp_path / "copy"))).sha256 == first.spec.trainer.code
     assert not is_outdated(models, "toy", file)
 
     (file.parent / "base/tokenizer").write_text("a")

@@ -219,9 +219,6 @@ def test_arrays_with_a_class_for_each_pixel(tmp_path: Path) -> None:
         (ARRAYS + PREDICT + "metrics = ['own_score']", "or an evaluate that returns it"),
         (ARRAYS + "predict = lambda weights, x, y: x", r"expected predict\(weights, x\)"),
         (ARRAYS, "has no function evaluate: .* or predict"),
-        (ARRAYS + PREDICT + "class_weight = 'balanced'", "class_weight is set, but has no effect"),
-        (ARRAYS + PREDICT + "loss = 'mse'\ndef step():\n    loss = 1\n    return loss", "loss is set, but"),
-        (ARRAYS + PREDICT + "weighted = True", "the parameter sample_weight"),
         (ARRAYS + PREDICT + "kind = 'multilabel'", "y has the shape"),
         (ARRAYS + PREDICT + "y = TensorSpec(name='masks', shape=(4, 4))", "expected y = "),
         (ARRAYS + PREDICT + "x = TensorSpec(name='x', shape=(3,))", "x has another shape"),
@@ -247,8 +244,3 @@ def evaluate(weights, x, y):
 
 def test_earlier_clients_get_no_task_with_a_metric_that_they_do_not_know() -> None:
     assert program_features(SPEC.model_copy(update={"metrics": ("accuracy", "iou")})) == ("dice",)
-
-
-def test_a_predict_that_nothing_calls_is_named(tmp_path: Path) -> None:
-    with pytest.warns(UserWarning, match="predict is not called, .* remove accuracy from evaluate"):
-        program_of(tmp_path, ARRAYS + PREDICT + "evaluate = lambda weights, x, y: dict(loss=1, accuracy=1)")
