@@ -309,6 +309,15 @@ test("a private run shows its epsilon, and no figure that its privacy hides", as
   expect(curvesOf([rounds]).map(({ metric }) => metric.title)).toEqual(["Epsilon"]);
 });
 
+test("an epsilon that a trainer has declared is called so", async () => {
+  const privacy = { unit: "example", epsilon: 3, planned_epsilon: null, delta: 1e-5, is_declared: true };
+  const { run } = await progressWith({ privacy });
+  expect(epsilonWords(run)).toBe("ε\u00a03 declared");
+  expect(runFigures(run, [], null).at(-1)?.[2]).toBe(
+    "per example, delta\u00a01e\u20115, as declared by the trainer's code",
+  );
+});
+
 test("fetches details only when they exist, have changed, are incomplete, or their link is about to expire", async () => {
   vi.useFakeTimers();
   const { run } = await progressWith({ rounds_done: 3 });

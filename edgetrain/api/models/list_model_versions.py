@@ -14,7 +14,7 @@ from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import METRICS_DEVIATION
 from edgetrain.detection.verdicts import verdict_on
 from edgetrain.federated.privacy.audience import audience_of
-from edgetrain.federated.privacy.conditions import conditions_of
+from edgetrain.federated.privacy.conditions import DECLARED, conditions_of
 from edgetrain.federated.privacy.site_names import public_audience, public_lineage
 
 
@@ -38,7 +38,7 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
 
 def _version(manifest: Manifest, names_sites: bool) -> Version:
     """Return the public part of a manifest: everything except where the files are stored, and perhaps the names of sites."""
-    audience, means = audience_of(manifest), manifest.client_means
+    audience, means, conditions = audience_of(manifest), manifest.client_means, conditions_of(manifest)
     return Version(
         version=manifest.version,
         created_at=manifest.created_at,
@@ -46,15 +46,17 @@ def _version(manifest: Manifest, names_sites: bool) -> Version:
         metrics=manifest.metrics,
         client_means=means,
         lineage=manifest.lineage if names_sites else public_lineage(manifest.lineage),
-        privacy=conditions_of(manifest),
+        privacy=conditions,
         shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), means) if manifest.metrics else None,
-        epsilon=_epsilon(manifest.lineage),
+        epsilon=_epsilon(manifest.lineage, is_declared=DECLARED in conditions),
         audience=audience if names_sites else public_audience(audience),
         verdict=verdict_on(manifest),
     )
 
 
-def _epsilon(lineage: Mapping[str, Any]) -> Epsilon | None:
+def _epsilon(lineage: Mapping[str, Any], *, is_declared: bool) -> Epsilon | None:
     if "example_epsilon" in lineage:
-        return Epsilon(unit="example", epsilon=lineage["example_epsilon"], delta=lineage["example_delta"])
+        return Epsilon(
+            unit="example", epsilon=lineage["example_epsilon"], delta=lineage["example_delta"], is_declared=is_declared
+        )
     return Epsilon(unit="client", epsilon=lineage["epsilon"], delta=lineage["delta"]) if "epsilon" in lineage else None

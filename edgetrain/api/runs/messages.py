@@ -29,6 +29,11 @@ class Epsilon(Contract):
     unit: Literal["client", "example"]
     epsilon: float | None = Field(description="Null before the first round, or if the model has no epsilon.")
     delta: float
+    is_declared: bool = Field(
+        default=False,
+        exclude_if=lambda is_declared: not is_declared,
+        description="True if a trainer's own code adds the noise, which Edgetrain cannot see. Otherwise left out.",
+    )
 
 
 class RunPrivacy(Epsilon):

@@ -157,7 +157,13 @@ class WatchedRounds:
         run = self._history.record(run_id)
         if (examples := run.input.example_privacy) is not None:
             epsilon = example_epsilon_after(run, done) if done else None
-            return RunPrivacy(unit="example", epsilon=epsilon, delta=examples.delta, planned_epsilon=examples.epsilon)
+            return RunPrivacy(
+                unit="example",
+                epsilon=epsilon,
+                delta=examples.delta,
+                planned_epsilon=examples.epsilon,
+                is_declared=run.trainer is not None,
+            )
         if (clients := run.input.privacy) is None:
             return None
         last = self._finished(run_id, done) if done else None

@@ -119,7 +119,7 @@ def _show(document: "RunDocument") -> None:
     note_privacy(document)
     if document.rounds:
         columns = columns_of(document.rounds)
-        console.table(columns, [cells_of(round_) for round_ in document.rounds], right=columns)
+        console.table(columns, [cells_of(round_, columns) for round_ in document.rounds], right=columns)
     for remark in means_remarks(document.rounds):
         console.result(remark)
     if (measured := measured_words(document)) is not None:

@@ -19,9 +19,6 @@ if TYPE_CHECKING:
     from edgetrain.sdk.runs.following import RunProgress
     from edgetrain.sdk.runs.public import Run
 
-COLUMNS = ("round", "trained", "refused", "examples", "loss", "accuracy", "seconds")
-#: Column of the task's first metric, whose name replaces this one.
-SCORE = "accuracy"
 #: Terminal lines that are not available for finished rounds: headings, the current round, progress bar, prompt.
 LINES_BESIDE = 8
 
@@ -167,23 +164,24 @@ def rounds_table(look: "RunProgress", *, lines: int | None = None) -> "Table":
 
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
     done = look.done if lines is None else look.done[-max(1, lines) :]
-    for column in columns_of(done):
+    columns = columns_of(done)
+    for column in columns:
         table.add_column(column, justify="right", no_wrap=True)
     for round_ in done:
-        table.add_row(*cells_of(round_))
+        table.add_row(*cells_of(round_, columns))
     live = look.live
     if live is not None:
         trained = f"{len(live.receipts)}/{live.functions + look.devices}"
         examples = sum(receipt.num_examples for receipt in live.receipts)
-        cells = (str(live.number), trained, str(len(live.refused)), f"{examples:,}", "", "", f"{look.seconds:.0f}")
-        table.add_row(*cells, style="dim")
+        counts = (str(live.number), trained, str(len(live.refused)), f"{examples:,}")
+        table.add_row(*counts, *[""] * (len(columns) - len(counts) - 1), f"{look.seconds:.0f}", style="dim")
     return table
 
 
 def columns_of(rounds: "Sequence[RoundDocument]") -> tuple[str, ...]:
-    """Return the headings of a table of finished rounds, with the name of the task's first metric."""
-    name = next((score[0] for round_ in rounds if (score := score_of(round_))), SCORE)
-    return tuple(name if column == SCORE else column for column in COLUMNS)
+    """Return the headings of a table of finished rounds, with the name of the task's first metric if any round has one."""
+    names = [score[0] for round_ in rounds if (score := score_of(round_))]
+    return ("round", "trained", "refused", "examples", "loss", *names[:1], "seconds")
 
 
 def means_remarks(rounds: "Sequence[RoundDocument]") -> list[str]:
@@ -194,18 +192,18 @@ def means_remarks(rounds: "Sequence[RoundDocument]") -> list[str]:
     return [", ".join(means) + means_words(means, means)] if means else []
 
 
-def cells_of(round_: "RoundDocument") -> tuple[str, ...]:
-    """Return the table cells of a finished round."""
+def cells_of(round_: "RoundDocument", columns: "Sequence[str]") -> tuple[str, ...]:
+    """Return the cells of a finished round, for a table with the headings of `columns_of`."""
     score = score_of(round_)
-    return (
+    cells = (
         str(round_.round),
         f"{len(round_.updates)}/{len(round_.updates) + len(round_.refused)}",
         str(len(round_.refused)),
         f"{round_.examples:,}",
         "" if round_.loss is None else scores.decimal(round_.loss),
         scores.shown(*score, round_.metrics_deviation) if score else "",
-        f"{round_.seconds:.1f}",
     )
+    return (*cells[: len(columns) - 1], f"{round_.seconds:.1f}")
 
 
 def score_of(round_: "RoundDocument") -> tuple[str, float] | None:

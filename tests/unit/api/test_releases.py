@@ -84,6 +84,15 @@ def test_a_version_has_its_epsilon(api: Api, lineage: dict, epsilon: dict | None
     assert (version["epsilon"], version["shown"]["name"]) == (epsilon, "accuracy")
 
 
+def test_the_epsilon_of_a_trainers_version_is_called_declared(api: Api) -> None:
+    api.versions.publish("own", 1, {keys.WEIGHTS_FILE: b"weights", keys.TRAINER_FILE: b"code"})
+    for task, is_declared in (("own", True), ("objects", None)):
+        lineage = {"example_epsilon": 2.0, "example_delta": 1e-6, "example_uses": {}}
+        rewrite(api.versions, task, 1, lineage=lineage)
+        (version,) = api.get(f"/models/{task}/versions").json["versions"]
+        assert version["epsilon"].get("is_declared") == is_declared
+
+
 def test_a_promotion_is_followed_to_its_end_and_a_failed_one_changes_nothing(console: Console) -> None:
     sagemaker = SageMaker()
     first = console.ask("POST", "/models/objects/promotions", {"version": 2}).json

@@ -97,6 +97,15 @@ def test_how_a_run_stands(api: Api) -> None:
     assert (entry.status, entry.stopped_at, entry.model_version) == ("SUCCEEDED", ended.stopped_at, 1)
 
 
+def test_a_trainers_epsilon_per_example_is_called_declared(api: Api) -> None:
+    for run_id in ("keras", "trainer"):
+        start(api, run_id, example_privacy={"epsilon": 3})
+    stored = api.federation.runs.objects[keys.run_record("trainer")]
+    stored[-1] = json.dumps(json.loads(stored[-1]) | {"trainer": DIGEST}).encode()
+    declared = {run["run_id"]: run["privacy"].get("is_declared") for run in api.get("/runs").json["runs"]}
+    assert declared == {"keras": None, "trainer": True}
+
+
 def test_the_list_shows_epsilon_and_masks(api: Api) -> None:
     run = start(api, "one", secure_aggregation=True, privacy={"epsilon": 8, "clip_norm": 1})
     (entry,) = listed(api).runs

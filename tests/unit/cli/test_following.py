@@ -99,15 +99,17 @@ def test_a_round_without_accuracy_or_loss_leaves_them_out(run):
     (closed,) = look_at(run).done
     bare = closed.model_copy(update={"metrics": {}, "loss": None})
     assert following.line_of(bare, None) == "round 1: 3 trained, 0 refused, 30 examples, 1.5 s"
-    assert following.cells_of(bare)[4:6] == ("", "")
-    assert following.columns_of([bare])[5] == "accuracy"
+    mixed, alone = following.columns_of([bare, closed]), following.columns_of([bare])
+    assert (mixed[4:], following.cells_of(bare, mixed)[4:]) == (("loss", "accuracy", "seconds"), ("", "", "1.5"))
+    assert (alone[4:], following.cells_of(bare, alone)[4:]) == (("loss", "seconds"), ("", "1.5"))
 
 
 def test_an_error_has_its_own_heading_and_unit(run):
     run.evaluated(1, 0.5)
     (closed,) = look_at(run).done
     rent = closed.model_copy(update={"metrics": {"loss": 9.0, "mae": 78.97, "r2": 0.9}})
-    assert (following.columns_of([rent])[5], following.cells_of(rent)[5]) == ("mae", "79.0")
+    columns = following.columns_of([rent])
+    assert (columns[5], following.cells_of(rent, columns)[5]) == ("mae", "79.0")
     assert "mae 79.0, 1.5 s" in following.line_of(rent, None)
 
 

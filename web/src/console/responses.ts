@@ -31,6 +31,7 @@ export const Epsilon = record({
   unit: oneOf("client", "example"),
   epsilon: optional(number),
   delta: number,
+  is_declared: orElse(flag, false),
 });
 export type Epsilon = Read<typeof Epsilon>;
 
@@ -145,6 +146,7 @@ export const RunPrivacy = record({
   unit: oneOf("client", "example"),
   epsilon: optional(number),
   delta: number,
+  is_declared: orElse(flag, false),
   planned_epsilon: optional(number),
 });
 export type RunPrivacy = Read<typeof RunPrivacy>;

@@ -179,7 +179,10 @@ const COLUMNS: readonly Column<Row>[] = [
     title: "Epsilon",
     cell: ({ epsilon }) =>
       epsilon &&
-      twoLines(epsilon.epsilon === null ? "none" : plain(epsilon.epsilon), unitWords(epsilon.unit, epsilon.delta)),
+      twoLines(
+        epsilon.epsilon === null ? "none" : plain(epsilon.epsilon),
+        unitWords(epsilon.unit, epsilon.delta, epsilon.is_declared),
+      ),
   },
   {
     title: "Origin",

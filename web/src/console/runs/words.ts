@@ -111,12 +111,15 @@ export function epsilonWords({ privacy }: Run): string | null {
   if (privacy === null) {
     return null;
   }
-  return privacy.epsilon === null ? "ε unknown" : `ε\u00a0${plain(privacy.epsilon)}`;
+  return privacy.epsilon === null
+    ? "ε unknown"
+    : `ε\u00a0${plain(privacy.epsilon)}${privacy.is_declared ? " declared" : ""}`;
 }
 
 /** "per client, delta 1e-5" */
-export function unitWords(unit: string, delta: number): string {
-  return `per ${unit}, delta\u00a0${delta.toExponential().replace("-", "\u2011")}`;
+export function unitWords(unit: string, delta: number, isDeclared = false): string {
+  const words = `per ${unit}, delta\u00a0${delta.toExponential().replace("-", "\u2011")}`;
+  return isDeclared ? `${words}, as declared by the trainer's code` : words;
 }
 
 function epsilonFigure({ privacy }: Run): Figure {
@@ -125,7 +128,7 @@ function epsilonFigure({ privacy }: Run): Figure {
   }
   const planned = privacy.planned_epsilon === null ? "" : ` of ${plain(privacy.planned_epsilon)}`;
   const spent = privacy.epsilon === null ? "unknown" : `${plain(privacy.epsilon)}${planned}`;
-  return ["epsilon", spent, unitWords(privacy.unit, privacy.delta)];
+  return ["epsilon", spent, unitWords(privacy.unit, privacy.delta, privacy.is_declared)];
 }
 
 /** Return a run's headline figures. Those that its privacy hides are left out. */
