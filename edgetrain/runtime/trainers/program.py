@@ -237,8 +237,10 @@ def _metrics_in(returned: Any, spec: TaskSpec) -> list[str]:
         )
     if returned.keys() | ({"loss"} if spec.predicts else set()) != set(names):
         which = "`metrics` that do not follow from predict" if spec.predicts else "`metrics`"
+        unlisted = [name for name in returned if name not in names]
+        remedy = f". To have {unlisted[0]} measured, add it to that list" if unlisted else ""
         raise Misused(
-            f"evaluate returns {list(returned)}: expected a dict with {', '.join(names)}, which is the loss and the file's {which}"
+            f"evaluate returns {list(returned)}: expected a dict with {', '.join(names)}, which is the loss and the file's {which}{remedy}"
         )
     return [name for name in names if name in returned]
 

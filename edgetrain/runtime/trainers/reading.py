@@ -64,11 +64,22 @@ def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
     kind = type(returned).__name__
     if not isinstance(returned, Sized):
         raise Misused(f"read returns a {kind}, which has no len: expected a list, a Dataset, or a class with __len__")
-    if isinstance(returned, tuple | Mapping) and 0 < len(returned) <= MOST_COLUMNS:
-        members = returned.values() if isinstance(returned, Mapping) else returned
-        if all(isinstance(member, Sized) and not isinstance(member, str | bytes) for member in members):
-            raise Misused(
-                f"read returns a {kind} of {len(returned)} collections, so len does not count the examples: expected an item for each, "
-                "such as list(zip(x, y)) or a Dataset. For your own test set, give read the parameter `split`"
-            )
+    if _has_columns(returned):
+        raise Misused(
+            f"read returns a {kind} of {len(returned)} collections, so len does not count the examples: expected an item for each, "
+            "such as list(zip(x, y)) or a Dataset. For your own test set, give read the parameter `split`"
+        )
     return returned
+
+
+def _has_columns(returned: Sized) -> bool:
+    """Return whether an object is like `(x, y)`. A short list may have examples, unless its arrays differ in their number of axes."""
+    if not isinstance(returned, list | tuple | Mapping) or not 0 < len(returned) <= MOST_COLUMNS:
+        return False
+    members = returned.values() if isinstance(returned, Mapping) else returned
+    if not all(isinstance(member, Sized) and not isinstance(member, str | bytes) for member in members):
+        return False
+    if not isinstance(returned, list):
+        return True
+    shapes = [tuple(getattr(member, "shape", ())) for member in members]
+    return all(shapes) and len({shape[0] for shape in shapes}) == 1 and len({len(shape) for shape in shapes}) > 1

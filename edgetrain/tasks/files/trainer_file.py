@@ -155,6 +155,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         supplied.check(module, full.parent, code.named)
         if reads:
             read_parameters(module.read)
+            if tuple(inspect.signature(module.train).parameters)[1:3] == FIRST[1:]:
+                _check_call(module, "train", WITH_READ)
         if callable(defined.get("evaluate")):
             _check_call(module, "evaluate", WITH_READ if reads else FIRST)
         if predicts:

@@ -59,6 +59,7 @@ def test_a_file_that_takes_arrays_may_have_a_helper_called_read(tmp_path: Path) 
         ("def read(): ...", r"line 18: read takes \(\): expected read\(folder, ...\)"),
         ("def read(folder, size): ...", "the parameter size: expected one with a default, or one of split, client"),
         ("def evaluate(weights, x, y): ...", r"expected evaluate\(weights, data\), because the file has `read`"),
+        ("def train(weights, x, y, batches): ...", r"expected train\(weights, data\), because the file has `read`"),
         ("del read", r"or a function read\(folder\)"),
         ("example_shape = (3,)", "example_shape has no effect"),
         ("x_range = (0, 1)", "x_range has no effect"),
@@ -118,6 +119,27 @@ def test_a_part_has_the_most_natural_type(tmp_path: Path, returned: str, kind: s
     assert list(train[1:3]) == [train[1], train[2]]
 
 
+@pytest.mark.parametrize("items", ["[np.ones(9), np.ones(9)]", "[np.ones((9, 3)), np.ones(4)]", "[(1, 2), (3, 4)]"])
+def test_a_short_list_has_examples(tmp_path: Path, items: str) -> None:
+    assert len(read(tmp_path, f"read = lambda folder: {items}", share=0).x) == 2
+
+
+def test_a_part_of_a_data_frame_is_one_and_keeps_its_index(tmp_path: Path) -> None:
+    examples = read(
+        tmp_path, "import pandas\nread = lambda folder: pandas.DataFrame({'a': range(40)}, range(140, 100, -1))"
+    )
+    held = np.flatnonzero(StableHoldOut(0.25).by_number("north", 40))
+    assert given(tmp_path, examples.test_x)["a"].to_dict() == {140 - number: number for number in held}
+    assert given(tmp_path, examples.x)["a"].tolist() == sorted({*range(40)} - {*held})
+
+
+def test_a_metric_that_the_file_does_not_list_is_refused_with_the_remedy(tmp_path: Path) -> None:
+    more = "read = lambda folder: list(range(40))\nevaluate = lambda weights, data: {'loss': 1, 'accuracy': 1}"
+    tested = read(tmp_path, more).test_x
+    with pytest.raises(TaskInvalid, match=r"the file's `metrics`\. To have accuracy measured, add it"):
+        tally_of(reading_program(tmp_path, more), ZERO, tested, {})
+
+
 def test_a_lazy_part_explains_how_to_get_the_whole(tmp_path: Path) -> None:
     numbers_in(tmp_path / "data", range(40))
     with pytest.raises(AttributeError, match=r"without the attribute 'files'\..* the parameter `split`"):
@@ -171,6 +193,7 @@ def test_what_is_not_indexed_by_number_is_trained_on_whole(tmp_path: Path, more:
         ("read = lambda folder: int('Ada')", "mean.py, line 18: read of .*data fails: ValueError"),
         ("read = lambda folder: iter([1])", "a list_iterator, which has no len"),
         ("read = lambda folder: (np.ones(9), np.ones(9))", r"a tuple of 2 collections.*list\(zip\(x, y\)\)"),
+        ("read = lambda folder: [np.ones((9, 3)), np.ones(9)]", "a list of 2 collections"),
         ("read = lambda folder: {'x': [1], 'y': [2]}", "a dict of 2 collections"),
         ("read = lambda folder: None", "returns no examples"),
         ("import os\nread = lambda folder, split: os.sys.path", "the same object to train and to test on"),
