@@ -84,10 +84,11 @@ def remarks_on_files(folder: Path, sources: Mapping[str, bytes], named: Collecti
 
 
 def _left_out(folder: Path, sources: Mapping[str, bytes], sent: Collection[str]) -> list[str]:
-    """Return what the sources' strings name in their folder, but clients do not get. `load` runs only here, so it may read anything."""
+    """Return what the sources' strings name in their folder, but clients do not get. `load` and the code's own `files` may name data."""
     found = set()
     for path, source in sources.items():
-        statements = [one for one in tree_of(source).body if getattr(one, "name", None) != "load"]
+        own = _assignments(tree := tree_of(source))
+        statements = [one for one in tree.body if getattr(one, "name", None) != "load" and one not in own]
         nodes = (node for statement in statements for node in ast.walk(statement))
         texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
         places = {(PurePosixPath(path).parent / text).as_posix() for text in texts if is_inside(text)}

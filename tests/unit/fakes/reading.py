@@ -7,6 +7,8 @@ from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.files.loading import task_of_file
 
+#: Items of any type, by the folder for which a test's `read` returns them.
+IN_FOLDER: dict[Path, list] = {}
 MEAN = """import numpy as np
 class Numbers:
     def __init__(self, folder):

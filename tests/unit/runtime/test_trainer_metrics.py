@@ -1,6 +1,5 @@
 """A trainer's metrics: exact ones from the answers of `predict`, and means over clients from `evaluate`."""
 
-import pickle
 import tracemalloc
 from collections.abc import Sequence
 from pathlib import Path
@@ -22,14 +21,15 @@ from edgetrain.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
 from tests.unit.fakes.programs import SPEC
+from tests.unit.fakes.reading import IN_FOLDER
 
-HEAD = """import pickle
-import numpy as np
+HEAD = """import numpy as np
 from edgetrain.contracts import TensorSpec
 initial_weights = lambda: {"w": np.ones(1, np.float32)}
 """
 #: Its data are the batches that it answers with.
-READING = """read = lambda folder: pickle.loads((folder / "batches").read_bytes())
+READING = """from tests.unit.fakes.reading import IN_FOLDER
+read = lambda folder: IN_FOLDER[folder]
 train = lambda weights, data: weights
 def predict(weights, data):
     yield from data
@@ -50,7 +50,7 @@ def program_of(folder: Path, source: str):
 
 
 def tally_for(program, folder: Path, batches: Sequence) -> np.ndarray:
-    (folder / "batches").write_bytes(pickle.dumps(list(batches)))
+    IN_FOLDER[folder] = list(batches)
     (data,) = program.read({"test": folder}, Reader("one"))
     return tally_of(program, WEIGHTS, data, {})
 

@@ -49,7 +49,7 @@ def test_the_program_is_that_of_a_file_without_the_name(tmp_path: Path, more: st
     expected["trainer"]["code"] = hashlib.sha256((TRAINER + more).encode()).hexdigest()
     spec, said = built(tmp_path / "toy.py", TRAINER + more)
     assert spec == expected
-    assert remark in said[0] if remark else not said
+    assert [remark in note for note in said] == [True] if remark else not said
 
 
 def test_a_list_that_the_code_uses_by_another_name_freezes(tmp_path: Path) -> None:
