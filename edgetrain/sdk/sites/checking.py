@@ -12,7 +12,7 @@ from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, metrics_noise
 from edgetrain.owner.data import check_own_settings, folder_of, read_by_trainer, read_examples
 from edgetrain.owner.rules import check_own_order
 from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.program import load_program
+from edgetrain.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.sites.documents import CheckedTask
 from edgetrain.sdk.sites.peer_words import masked_against, peer_warnings
 from edgetrain.sdk.sites.people import notes_on_people
@@ -114,8 +114,10 @@ def _examples(folder: Path, site: str, rules: TaskPolicy, spec: TaskSpec, code: 
     """Return the examples, or None if only code that is not at hand can read them."""
     if not spec.reads_own_data:
         return read_examples(folder, spec, site, rules.read)
-    if code is not None and not spec.counts_own_data:
-        return read_by_trainer(folder, load_program(code.archive(), spec, code.delivery), site, rules.read)
+    if code is not None and spec.trainer is not None and not spec.counts_own_data:
+        # The owner's copy may have another name. It lacks the frozen weights, which `read` does not get.
+        trainer = spec.trainer.model_copy(update={"file": code.main, "frozen": None})
+        return read_by_trainer(folder, TrainerProgram(code.archive(), spec, trainer, code.delivery), site, rules.read)
     check_own_settings(rules.read)
     if not any(files_below(folder)):
         raise DataFileInvalid(f"{folder} has no files: expected those that the task's trainer reads")

@@ -226,7 +226,9 @@ def test_only_the_owner_learns_why_the_data_cannot_be_read(client: Client, more:
 
 
 def test_site_check_runs_only_the_allowed_code(client: Client) -> None:
-    work, file, code = Work(client, WHOLE), client.folder / "site.toml", client.folder / "mean.py"
+    frozen = "frozen, initial_weights = ['base'], lambda: {'mean': np.zeros(1), 'base': np.ones(1)}\n"
+    work, file = Work(client, WHOLE + frozen), client.folder / "site.toml"
+    code = (client.folder / "mean.py").rename(client.folder / "owners_copy.py")
     invitation = Invitation(
         name="north",
         api=API,
