@@ -27,8 +27,8 @@ from edgetrain.federated.privacy.origins import (
 METRICS: Final = {
     "public": "The metrics are from a test set that belongs to no client.",
     "noise": "The metric is the mean over the clients' own test sets after the last round, with noise that epsilon includes.",
-    None: "There are no metrics, because the test set belongs to the clients. Import a public one (--public-test); a metric with noise "
-    "needs more imported clients or a larger epsilon, and for an error --max-error.",
+    None: "There are no metrics, because the test set belongs to the clients. Import a public one (--public-test; for a trainer with "
+    "`read`, simulate with --test DIR); a metric with noise needs more imported clients or a larger epsilon, and for an error --max-error.",
 }
 TASK: Final = {
     "public": "The task's classes, columns and first weights are public, according to its author.",
