@@ -3,6 +3,7 @@
 import logging
 import os
 import re
+import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures.process import BrokenProcessPool
@@ -42,6 +43,8 @@ ALIKE: Final = {"OMP_NUM_THREADS": "1", "PYTHONHASHSEED": "0"}
 MOST_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
 SHORT_SECONDS: Final = 0.04
+#: How often a process looks whether its simulation is still there.
+WATCH_SECONDS: Final = 1.0
 #: The training program of this process.
 PROGRAMS: Final = Programs(load_program)
 
@@ -103,7 +106,8 @@ def training(
     cores, told, are_short = os.cpu_count() or 1, set[str](), False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), trainer_notes is not None)
     alike = {name: os.environ.get(name) or value for name, value in ALIKE.items()} if trainer_notes else None
-    with ProcessPoolExecutor(processes or cores, env=alike) as pool, _naming_deaths():
+    pool = ProcessPoolExecutor(processes or cores, initializer=_end_with, initargs=(os.getpid(),), env=alike)
+    with pool, _naming_deaths():
 
         def tell(message: str, start: str) -> None:
             if trainer_notes is not None and message not in told and len(told) < MOST_NOTES:
@@ -138,6 +142,17 @@ def joined(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
     for group, batch in zip(cycle([*groups, *reversed(groups)]), batches):
         group.extend(batch.clients)
     return [ClientBatch(index=index, clients=tuple(group)) for index, group in enumerate(groups)]
+
+
+def _end_with(parent: int) -> None:
+    """Make this process end if its simulation is killed. It would otherwise wait for work forever, and keep its memory."""
+
+    def watch() -> None:
+        while os.getppid() == parent:
+            time.sleep(WATCH_SECONDS)
+        os._exit(1)
+
+    threading.Thread(target=watch, daemon=True).start()
 
 
 @contextmanager

@@ -5,6 +5,8 @@ import io
 import json
 import os
 import signal
+import subprocess
+import sys
 from contextlib import chdir
 from pathlib import Path
 
@@ -21,6 +23,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.device.data import DataFolder
 from edgetrain.errors import UsageError, WorkerKilled
 from edgetrain.federated.weights import decode
+from tests.unit.fakes.reading import MEAN, numbers_in
 
 RNG = np.random.default_rng(0)
 SMOKES = RNG.choice(["never", "former", "daily"], 300)
@@ -105,6 +108,16 @@ def test_a_killed_worker_ends_in_a_sentence():
 
     with pytest.raises(WorkerKilled, match=r"a process that trains clients was killed.* memory"):
         edgetrain.simulate("digits", model="mlp", rounds=20, on_round=kill, progress=False, processes=1)
+
+
+def test_the_workers_of_a_killed_simulation_end(tmp_path):
+    (tmp_path / "mean.py").write_text(MEAN)
+    numbers_in(tmp_path / "clients" / "north", range(5))
+    script = "import edgetrain, os; edgetrain.simulate('mean.py', data='clients', processes=1, on_round=lambda _: os.kill(os.getpid(), 9))"
+    options = {"cwd": tmp_path, "env": os.environ | {"TMPDIR": str(tmp_path)}, "timeout": 300}
+    # This returns only when the workers have closed their output, too.
+    ended = subprocess.run([sys.executable, "-c", script], capture_output=True, check=False, **options)
+    assert ended.returncode == -signal.SIGKILL, ended.stderr
 
 
 @pytest.mark.slow
