@@ -40,7 +40,8 @@ def learning(facts: RunFacts) -> Markup:
         for index, name in enumerate(metrics)
         if name != CONSTANT_AP50
     ]
-    charts.append(draw(_loss_chart(rounds, _test_data(facts), means), "chart-loss"))
+    if facts.last is not None or any(round_.train_loss is not None for round_ in rounds):
+        charts.append(draw(_loss_chart(rounds, _test_data(facts), means), "chart-loss"))
     headings = [heading_of(name, means) for name in (*metrics, "loss")]
     columns = ["round", *headings, "training loss", "clients", "refused", "examples", "rate", "seconds"]
     rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MOST_ROUNDS)]
@@ -50,7 +51,7 @@ def learning(facts: RunFacts) -> Markup:
         "learning",
         "Training results",
         element("p", _learned(facts), class_="lead"),
-        element("p", MEANS, class_="note") if set(means) - {"loss"} else None,
+        element("p", MEANS, class_="note") if set(means) & set(metrics) else None,
         element("div", charts, class_="charts"),
         folded(
             "Table of the rounds",
@@ -68,7 +69,7 @@ def _learned(facts: RunFacts) -> str:
     last = facts.last
     if last is None:
         reasons = (round_.reported.why for round_ in reversed(facts.rounds) if round_.reported is not None)
-        why = next(reasons, None)
+        why = next(reasons, None) or ("no round's model was measured" if facts.rounds else None)
         return "No round has been evaluated yet." if why is None else f"There are no metrics: {why}."
     if last.has_reported_metrics:
         return f"After round {last.number}: {_scores(last, facts.client_means)}, on {_test_data(facts)}, as they have reported it."

@@ -90,6 +90,15 @@ def test_a_simulation_names_only_the_means(edgetrain_, tmp_path: Path) -> None:
     assert edgetrain.simulate(file, **data, test=tmp_path / "data/a").client_means == ()
 
 
+def test_a_report_without_metrics_promises_none_and_explains_no_means(tmp_path: Path) -> None:
+    (file := tmp_path / "mean.py").write_text(MEAN + BOTH)
+    data = {"north": numbers_in(tmp_path / "north", range(5))}
+    edgetrain.simulate(file, data=data, test_share=0, rounds=1, processes=1, progress=False, folder=tmp_path / "run")
+    (report,) = (file.read_text() for file in (tmp_path / "run").rglob("report.html"))
+    assert "There are no metrics: no round" in report
+    assert ("no data yet" in report, "A mean over clients is" in report) == (False, False)
+
+
 def test_a_comparison_names_the_runs_that_have_means() -> None:
     world = made()
     world.start(rounds=1)
