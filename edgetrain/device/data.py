@@ -89,7 +89,8 @@ class DataFolder:
             raise
         self._tell(read.notes)
         self._read, self._is_own = None, True
-        self._count = self._count if program.spec.counts_own_data else len(read.x)
+        if not program.spec.counts_own_data:
+            self._count = len(read.x)
         if not isinstance(read.x, OwnData) or read.x.numbers is None:  # nothing can be held out
             return read
         whole = replace(read.x, numbers=None)  # whether some items are held out depends on the run

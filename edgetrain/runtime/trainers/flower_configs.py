@@ -23,7 +23,8 @@ class Config:
     """The argument `name` of `from_flower`: a dict, or a function of settings. `parameters` are those that `train` needs for it."""
 
     def __init__(self, name: str, given: Given) -> None:
-        self.name, self._function = name, given if callable(given) else lambda: {} if given is None else given
+        self.name = name
+        self._function: Callable[..., Any] = given if callable(given) else lambda: {} if given is None else given
         self._takes = parameters_of(name, self._function, (), (*PARAMETERS, SERVER_ROUND, RUN_CONFIG))
         self.parameters = {key: one for key, one in self._takes.items() if key in PARAMETERS}
         if (number := self._takes.get(SERVER_ROUND)) is not None:
@@ -89,7 +90,7 @@ def _flat(what: str, values: Any, prefix: str = "") -> dict[str, Any]:
     """Return nested tables as one, with dots in its keys."""
     if not isinstance(values, Mapping):
         raise Misused(f"{what} is a {type(values).__name__}: expected a dict")
-    flat = {}
+    flat: dict[str, Any] = {}
     for key, value in values.items():
         if isinstance(value, Mapping):
             flat |= _flat(what, value, f"{prefix}{key}.")
