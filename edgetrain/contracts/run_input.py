@@ -362,6 +362,11 @@ class RunInput(Contract):
             object.__setattr__(self, name, value)  # the instance is frozen, but not yet complete
 
     @property
+    def may_end_early(self) -> bool:
+        """Return whether a target or a budget can end the run before its last round."""
+        return self.target is not None or self.budget_dollars is not None
+
+    @property
     def counts_clients_alike(self) -> bool:
         """Return whether SCAFFOLD has to give all clients one weight, because it does not know the examples of some."""
         is_unknown = self.strategy.population is not None or self.quorum < len(self.sites)

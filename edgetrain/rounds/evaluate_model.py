@@ -249,7 +249,7 @@ def _on_clients(
 
 def _may_be_last(run: RunRecord, number: int) -> bool:
     """Return whether this round's model may be the one that is published."""
-    return number >= run.input.rounds or run.input.target is not None or run.input.budget_dollars is not None
+    return number >= run.input.rounds or run.input.may_end_early
 
 
 def _thresholds(

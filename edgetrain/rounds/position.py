@@ -11,7 +11,7 @@ def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition
     """Return the round with which the run continues. A finished round without a row in the state table is repeated, from its records."""
     rounds_done = row.rounds_done
     more = rounds_done < row.rounds
-    if more and rounds_done and (record.input.target is not None or record.input.budget_dollars is not None):
+    if more and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
         reached = record.input.target is not None and record.input.target.reached_by(
             last.metrics or _reported(stores, record, rounds_done - 1)
