@@ -1,0 +1,56 @@
+"""The examples of docs/trainer_examples.md end where plain loops do, in a simulation and on two sites."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import numpy as np
+import pytest
+from PIL import Image, ImageDraw
+
+from tests.walkthroughs.test_own_trainer import PROJECT, output_of
+
+
+def write_play(file: Path) -> None:
+    """Write two pages of the manual as the speeches of two speakers."""
+    pages = {name: (PROJECT / f"docs/{name}.md").read_text()[:14_000] for name in ("architecture", "data")}
+    speeches = (f"{name}:\n{text[at : at + 700]}" for name, text in pages.items() for at in range(0, len(text), 700))
+    file.write_text("\n\n".join(speech.replace("\n\n", " ") for speech in speeches))
+
+
+def draw_labs(folder: Path) -> None:
+    """Draw discs in noise: large ones for one client, and small ones for the other, so that a mean of their Dice would differ."""
+    rng = np.random.default_rng(0)
+    for client, radius, count in (("north", 30, 56), ("south", 8, 64)):
+        for number in range(count + 12):
+            mask = Image.new("L", (128, 128))
+            ImageDraw.Draw(mask).circle(rng.integers(30, 98, 2).tolist(), radius, fill=255)
+            picture = Image.fromarray(np.uint8(np.array(mask) * 0.3 + rng.uniform(0, 170, mask.size)))
+            for kind, image in (("pictures", picture), ("masks", mask)):
+                (own := folder / client / ("train" if number < count else "test") / kind).mkdir(parents=True, exist_ok=True)
+                image.save(own / f"{number}.png")
+
+
+@pytest.fixture(scope="module")
+def found(python: Path, tmp_path_factory: pytest.TempPathFactory) -> dict:
+    folder = shutil.copytree(PROJECT / "examples/own_trainer", tmp_path_factory.mktemp("trainers") / "examples")
+    write_play(folder / "play.txt")
+    subprocess.run([python, "language/prepare.py", "play.txt", "2"], cwd=folder, check=True)
+    subprocess.run([python, "trees/prepare.py"], cwd=folder, check=True)
+    for table in list((folder / "wards").iterdir()):  # a site's data are a folder
+        table.with_suffix("").mkdir()
+        table.rename(table.with_suffix("") / table.name)
+    draw_labs(folder / "labs")
+    runs = {"language/lora_text": ("speakers", 1), "segmentation/unet": ("labs", 2), "trees/trees": ("wards", 4)}
+    words = [word for name, (data, rounds) in runs.items() for word in (folder / f"{name}.py", folder / data, str(rounds))]
+    return dict(zip(runs, output_of(python, "-m", "tests.walkthroughs.plain_examples", *words), strict=True))
+
+
+@pytest.mark.timeout(1500)
+@pytest.mark.parametrize("name", ["language/lora_text", "segmentation/unet", "trees/trees"])
+def test_an_example_learns_what_a_plain_loop_does(found: dict, name: str) -> None:
+    ends = found[name]
+    assert ends["plain"]["loss"] < ends["before"]["loss"] - 0.05
+    assert ends["sites"] == pytest.approx(ends["downloaded"], abs=1e-3)
+    for way in ("simulation", "sites"):
+        assert ends[way] == pytest.approx(ends["plain"], abs=1e-2)
