@@ -91,7 +91,7 @@ PARTS := unit integration e2e faults cli infrastructure
 WHOLE_PARTS := $(addprefix part-,$(PARTS))
 QUICK_PARTS := $(addprefix quick-,$(PARTS))
 SLOW_PARTS := $(addprefix slow-,$(PARTS))
-LONG_WALKTHROUGHS := demo_central photographs cdk aws notebooks demos hospitals the_loop fine_tuning wheel first_federation
+LONG_WALKTHROUGHS := demo_central photographs trainer_examples cdk aws notebooks demos hospitals the_loop fine_tuning wheel first_federation
 # These take two to twelve minutes each. `.ci/run` runs them only with --all.
 LONGEST_WALKTHROUGHS := demo_central photographs cdk notebooks demos the_loop fine_tuning
 WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))

@@ -54,7 +54,8 @@ nav:
       - docs/demonstrations.md
       - notebooks/README.md
       - examples/README.md
-  - Choose: [docs/frameworks.md, docs/tasks.md, docs/own_trainer.md, docs/flower.md, docs/costs.md, docs/status.md, docs/stability.md]
+  - Choose: [docs/frameworks.md, docs/tasks.md, docs/costs.md, docs/status.md, docs/stability.md]
+  - PyTorch and other frameworks: [docs/own_trainer.md, docs/trainer_data.md, docs/trainer_examples.md, docs/flower.md]
   - Federated training:
       - docs/runs.md
       - docs/simulation.md

@@ -56,7 +56,7 @@ def lora_text(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
 
     def step(passages: list) -> None:
         optimizer = torch.optim.AdamW([one for one in net.parameters() if one.requires_grad], lr=0.003)
-        for ids in torch.stack(passages).split(4)[:8]:
+        for ids in torch.stack(passages).split(5)[:10]:
             optimizer.zero_grad()
             net(ids, labels=ids).loss.backward()
             optimizer.step()

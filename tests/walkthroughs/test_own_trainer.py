@@ -16,7 +16,9 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def output_of(*words: str | Path) -> dict:
-    return json.loads(subprocess.check_output(words, env={**os.environ, "CUDA_VISIBLE_DEVICES": ""}))
+    return json.loads(
+        subprocess.check_output(words, env={**os.environ, "CUDA_VISIBLE_DEVICES": "", "OMP_NUM_THREADS": "1"})
+    )
 
 
 @pytest.mark.parametrize("name", ["torch_digits.py", "sklearn_digits.py"])

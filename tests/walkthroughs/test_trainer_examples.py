@@ -8,14 +8,19 @@ import numpy as np
 import pytest
 from PIL import Image, ImageDraw
 
-from tests.walkthroughs.test_own_trainer import PROJECT, output_of
+from tests.walkthroughs.environments import PROJECT, python_with
+from tests.walkthroughs.test_own_trainer import output_of
 
 
 def write_play(file: Path) -> None:
-    """Write two pages of the manual as the speeches of two speakers."""
-    pages = {name: (PROJECT / f"docs/{name}.md").read_text()[:14_000] for name in ("architecture", "data")}
-    speeches = (f"{name}:\n{text[at : at + 700]}" for name, text in pages.items() for at in range(0, len(text), 700))
-    file.write_text("\n\n".join(speech.replace("\n\n", " ") for speech in speeches))
+    """Write speeches of random words for two speakers: 12 test passages each, and more for training than a round takes."""
+    rng, words = (
+        np.random.default_rng(0),
+        {"KING": ["crown", "war", "my", "lord"], "FOOL": ["wine", "song", "my", "hat"]},
+    )
+    file.write_text(
+        "\n\n".join(f"{name}:\n{' '.join(rng.choice(own, 800))}" for name, own in words.items() for _ in range(10))
+    )
 
 
 def draw_labs(folder: Path) -> None:
@@ -27,12 +32,15 @@ def draw_labs(folder: Path) -> None:
             ImageDraw.Draw(mask).circle(rng.integers(30, 98, 2).tolist(), radius, fill=255)
             picture = Image.fromarray(np.uint8(np.array(mask) * 0.3 + rng.uniform(0, 170, mask.size)))
             for kind, image in (("pictures", picture), ("masks", mask)):
-                (own := folder / client / ("train" if number < count else "test") / kind).mkdir(parents=True, exist_ok=True)
+                (own := folder / client / ("train" if number < count else "test") / kind).mkdir(
+                    parents=True, exist_ok=True
+                )
                 image.save(own / f"{number}.png")
 
 
 @pytest.fixture(scope="module")
-def found(python: Path, tmp_path_factory: pytest.TempPathFactory) -> dict:
+def found(tmp_path_factory: pytest.TempPathFactory) -> dict:
+    python = python_with(tmp_path_factory.mktemp("peft"), "torch==2.13.0", "transformers==5.27.1", "peft==0.22.0")
     folder = shutil.copytree(PROJECT / "examples/own_trainer", tmp_path_factory.mktemp("trainers") / "examples")
     write_play(folder / "play.txt")
     subprocess.run([python, "language/prepare.py", "play.txt", "2"], cwd=folder, check=True)
@@ -42,7 +50,9 @@ def found(python: Path, tmp_path_factory: pytest.TempPathFactory) -> dict:
         table.rename(table.with_suffix("") / table.name)
     draw_labs(folder / "labs")
     runs = {"language/lora_text": ("speakers", 1), "segmentation/unet": ("labs", 2), "trees/trees": ("wards", 4)}
-    words = [word for name, (data, rounds) in runs.items() for word in (folder / f"{name}.py", folder / data, str(rounds))]
+    words = [
+        word for name, (data, rounds) in runs.items() for word in (folder / f"{name}.py", folder / data, str(rounds))
+    ]
     return dict(zip(runs, output_of(python, "-m", "tests.walkthroughs.plain_examples", *words), strict=True))
 
 

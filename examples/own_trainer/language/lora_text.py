@@ -8,7 +8,7 @@ from transformers import AutoModelForCausalLM, AutoTokenizer, logging
 
 from edgetrain import ClientSettings
 
-client = ClientSettings(batch_size=4, steps=8)
+client = ClientSettings(batch_size=5, steps=10)
 files = ["base"]  # written by prepare.py
 BASE, TOKENS = Path(__file__).parent / "base", 64
 logging.disable_progress_bar()

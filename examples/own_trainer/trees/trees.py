@@ -54,7 +54,9 @@ def grown(weights):
         allowed = np.random.default_rng([tree, level]).permutation(columns.width) < 0.7 * columns.width
         best = cuts[tree, :, nodes] = (gains[:, nodes] * allowed.repeat(BINS)).argmax(-1)
         if level == DEPTH - 1:
-            leaves[tree] = RATE * np.take_along_axis(values[:, nodes], best[..., None, None], 2).reshape(len(labels), -1)
+            leaves[tree] = RATE * np.take_along_axis(values[:, nodes], best[..., None, None], 2).reshape(
+                len(labels), -1
+            )
     return cuts, leaves
 
 
