@@ -74,12 +74,26 @@ def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
 
 def _has_columns(returned: Sized) -> bool:
     """Return whether an object is like `(x, y)`. A short list may have examples, unless its arrays differ in their number of axes."""
-    if not isinstance(returned, list | tuple | Mapping) or not 0 < len(returned) <= MOST_COLUMNS:
+    if not isinstance(returned, list | tuple | Mapping) or not returned:
         return False
     members = returned.values() if isinstance(returned, Mapping) else returned
-    if not all(isinstance(member, Sized) and not isinstance(member, str | bytes) for member in members):
+    if len(returned) > MOST_COLUMNS:  # only a plain dict is looked into: another mapping may load its values
+        return type(returned) is dict and _is_table(returned)
+    if not all(map(_is_collection, members)):
         return False
     if not isinstance(returned, list):
         return True
     shapes = [tuple(getattr(member, "shape", ())) for member in members]
     return all(shapes) and len({shape[0] for shape in shapes}) == 1 and len({len(shape) for shape in shapes}) > 1
+
+
+def _is_table(returned: Mapping[Any, Any]) -> bool:
+    """Return whether a dict has named columns of one length, and more rows than columns."""
+    if not all(isinstance(name, str) and _is_collection(column) for name, column in returned.items()):
+        return False
+    lengths = {len(column) for column in returned.values()}
+    return len(lengths) == 1 and min(lengths) > len(returned)
+
+
+def _is_collection(member: object) -> bool:
+    return isinstance(member, Sized) and not isinstance(member, str | bytes) and getattr(member, "ndim", 1) != 0
