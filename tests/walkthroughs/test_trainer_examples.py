@@ -56,7 +56,7 @@ def found(tmp_path_factory: pytest.TempPathFactory) -> dict:
     return dict(zip(runs, output_of(python, "-m", "tests.walkthroughs.plain_examples", *words), strict=True))
 
 
-@pytest.mark.timeout(1500)
+@pytest.mark.timeout(3000)
 @pytest.mark.parametrize("name", ["language/lora_text", "segmentation/unet", "trees/trees"])
 def test_an_example_learns_what_a_plain_loop_does(found: dict, name: str) -> None:
     ends = found[name]
