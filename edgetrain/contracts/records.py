@@ -462,10 +462,14 @@ class Manifest(Contract):
     golden: GoldenTest | None = None
 
     @property
+    def has_trainer(self) -> bool:
+        """Return whether the version was trained by a task's own code."""
+        return any(file.name == keys.TRAINER_FILE for file in self.files)
+
+    @property
     def client_means(self) -> tuple[str, ...]:
         """Return those of its metrics that are means over clients. In earlier versions, all of a trainer in a deployment."""
-        has_trainer = any(file.name == keys.TRAINER_FILE for file in self.files)
-        return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if has_trainer else ()))
+        return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if self.has_trainer else ()))
 
 
 class ServedPointer(Contract):

@@ -12,11 +12,6 @@ from edgetrain.contracts.trainers import without_onnx
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
 
 
-def has_trainer(manifest: Manifest) -> bool:
-    """Return whether a version was trained by a task's own code."""
-    return keys.TRAINER_FILE in _names(manifest)
-
-
 def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple[OnnxSpec, FileEntry] | None:
     """Return the record of a version's `model.onnx` with its own entry, or None if none is attached. `get` reads a key.
 
@@ -35,7 +30,7 @@ def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple
 
 def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
     """Return a stored manifest with the files that were attached to its version later. Raises as `attached_onnx` does."""
-    found = attached_onnx(manifest.task, manifest.version, get) if has_trainer(manifest) else None
+    found = attached_onnx(manifest.task, manifest.version, get) if manifest.has_trainer else None
     if found is None:
         return manifest
     return manifest.model_copy(update={"files": (*manifest.files, *found[0].files, found[1])})
@@ -48,7 +43,7 @@ def is_detector(manifest: Manifest) -> bool:
 
 def needed_files(manifest: Manifest) -> list[str]:
     """Return the files from which a predictor is loaded and tested."""
-    if has_trainer(manifest):
+    if manifest.has_trainer:
         return [keys.ONNX_FILE, keys.SPEC_FILE, keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE]
     described = keys.DETECTOR_FILE if is_detector(manifest) else keys.SPEC_FILE
     tests = [keys.SELF_TEST_FILE] if keys.SELF_TEST_FILE in _names(manifest) else []
@@ -58,12 +53,12 @@ def needed_files(manifest: Manifest) -> list[str]:
 def unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
     """Return why endpoints, or devices, cannot run a version, or None. For endpoints, `manifest` is that of `with_onnx`."""
     names, version = _names(manifest), f"version {manifest.version} of task {manifest.task!r}"
-    if has_trainer(manifest) and on_devices:
+    if manifest.has_trainer and on_devices:
         return (
             f"{version} has its own trainer, and only a {keys.MODEL_FILE} is rolled out, so devices keep their model: if its export "
             f"writes {keys.ONNX_FILE}, promote it and ask the API, or copy its download to a device for `device run --model`"
         )
-    if has_trainer(manifest) and keys.ONNX_FILE not in names:
+    if manifest.has_trainer and keys.ONNX_FILE not in names:
         return without_onnx(version, f"name its file: `edgetrain models promote FILE.py --version {manifest.version}`")
     if missing := [name for name in needed_files(manifest) if name not in names]:
         return f"{version} has no {' and no '.join(missing)}, so it cannot be run"

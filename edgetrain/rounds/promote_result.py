@@ -18,7 +18,7 @@ from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
 from edgetrain.federated import weights
 from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.prediction.self_test import load_tested
-from edgetrain.prediction.versions import has_trainer, needed_files, unusable
+from edgetrain.prediction.versions import needed_files, unusable
 from edgetrain.rounds.live_comparison import decision, fetched, measure_live
 from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.runtime.frozen import measure
@@ -76,7 +76,7 @@ def _live(stores: RoundStores, new: Manifest, pointer: ServedPointer | None) -> 
         return None
     key = keys.model_file(new.task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
     live = find_record(stores.models, key, Manifest)
-    return None if live is None or (unusable(live) and not has_trainer(live)) else live
+    return None if live is None or (unusable(live) and not live.has_trainer) else live
 
 
 def _judged(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> tuple[bool, str]:

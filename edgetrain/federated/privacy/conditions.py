@@ -3,7 +3,6 @@
 from collections.abc import Iterable
 from typing import Final
 
-from edgetrain import keys
 from edgetrain.contracts import (
     DataIndex,
     ExampleUses,
@@ -119,8 +118,7 @@ def _of_earlier(index: DataIndex | None, base_version: int | None) -> tuple[Priv
 def conditions_of(manifest: Manifest, index: DataIndex | None = None) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a version's epsilon; none if its run was not private."""
     if (uses := uses_of_version(manifest)) is not None:
-        has_trainer = any(file.name == keys.TRAINER_FILE for file in manifest.files)
-        return _of_examples(uses, has_noise=METRICS_DEVIATION in manifest.lineage, is_declared=has_trainer)
+        return _of_examples(uses, has_noise=METRICS_DEVIATION in manifest.lineage, is_declared=manifest.has_trainer)
     if (privacy := privacy_of(manifest)) is not None:
         return _of_origins(privacy.origins)
     return _of_earlier(index, manifest.lineage.get("base_version")) if "epsilon" in manifest.lineage else ()

@@ -125,8 +125,9 @@ class TrainerProgram:
             trained = self._frozen.removed(trained, given)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
-            notes = () if batches.stopped else check_declared(declared, settings, takes)
+            notes: tuple[str, ...] = ()
             if not batches.stopped:
+                notes = check_declared(declared, settings, takes)
                 _check_used(takes, batches, correct, mu, correction)
                 if self._trainer.uses_sgd and not steps:
                     raise Misused('uses_sgd is set, but the number of steps is unknown: return weights, {"steps": ...}')

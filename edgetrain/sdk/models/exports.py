@@ -19,7 +19,7 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec, without_onnx
 from edgetrain.errors import ProgramInvalid, TaskInvalid, UsageError
-from edgetrain.prediction.versions import has_trainer, with_onnx
+from edgetrain.prediction.versions import with_onnx
 from edgetrain.runtime.trainers.arrays import Array, Float32, as_given
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
@@ -196,8 +196,6 @@ class Exporter:
 
 def exporter_of(session: "Session", manifest: Manifest, typed: str) -> Exporter | None:
     """Return the exporter of a version, or None if it has no trainer. `typed` is the task's name or file, as the user gave it."""
-    if not has_trainer(manifest):
-        return None
     files = checked_files(session.federation, manifest, (keys.SPEC_FILE, keys.TRAINER_FILE))
     spec = parse_record(files[keys.SPEC_FILE], keys.SPEC_FILE, TaskSpec)
     if (trainer := spec.trainer) is None:

@@ -69,7 +69,7 @@ class Models:
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
         It is calibrated on the task's training pictures, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
-        from edgetrain.prediction.versions import has_trainer, with_onnx
+        from edgetrain.prediction.versions import with_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
         from edgetrain.sdk.models.registry import download_model
 
@@ -82,7 +82,7 @@ class Models:
                 f"pictures are for calibrating the format int8, and the format is {format}: leave them out, or choose int8"
             )
         manifest = self._find(task, version)
-        if format == "keras" and has_trainer(manifest):
+        if format == "keras" and manifest.has_trainer:
             raise UsageError(without_keras(manifest.task))
         name = "-".join(
             [str(manifest.version), *([] if client is None else [client]), *(["int8"] if format == "int8" else [])]
@@ -228,6 +228,8 @@ class Models:
         return find_model(self._session.federation, self._session.name_of(task), version)
 
     def _exporter(self, task: str | Path, manifest: "Manifest") -> "Exporter | None":
+        if not manifest.has_trainer:
+            return None
         from edgetrain.sdk.models.exports import exporter_of
         from edgetrain.sdk.session import typed_task
 
