@@ -79,7 +79,7 @@ class DataFolder:
 
         Raises:
             DataFileInvalid: it fails the first time, or a setting cannot be applied.
-            TicketDeclined: it fails later. A file may still be incomplete, so the device goes on.
+            TicketDeclined: it fails after an earlier success. A file may still be incomplete, so the device continues.
         """
         try:
             read = read_by_trainer(self._path, program, client, self._settings, self._words)

@@ -32,7 +32,7 @@ class Reading(NamedTuple):
 
 
 class Uncounted:
-    """What `read` returns for a trainer that `counts` (`TrainerSpec`). It stands for any number of examples."""
+    """A placeholder that `read` returns if the trainer counts its examples itself (`TrainerSpec.counts`)."""
 
     def __len__(self) -> int:
         return 1
@@ -40,7 +40,7 @@ class Uncounted:
 
 @dataclass(frozen=True, eq=False)
 class OwnData:
-    """Stands for the object of `count` items that a `reading` returns, or for the items with these `numbers`.
+    """A reference to the object of `count` items that a `reading` returns, or for the items with these `numbers`.
 
     It is sized and indexed like `x`, and its `y` is empty. The object itself is read again for each call of the trainer, and lives only
     that long (`edgetrain.runtime.trainers.modules`). `kind` is the name of its class; if that `is_loader`, the items are batches.

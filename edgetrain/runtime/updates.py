@@ -51,9 +51,9 @@ class TrainedUpdate:
 
 @dataclass(frozen=True)
 class OwnChoices:
-    """What a client chooses itself: how many `examples` its update counts for, `draws` in place of the seed's, and `changed` settings.
+    """A client's own choices: its update's weight in `examples`, `draws` in place of the seed's, and `changed` settings.
 
-    If the trainer counts its examples itself, the update counts for as many as `accepted` returns for their number.
+    If the trainer counts its examples itself, `accepted` converts their number into that weight.
     """
 
     examples: int

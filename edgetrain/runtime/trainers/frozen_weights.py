@@ -36,7 +36,7 @@ def frozen_names(returned: Mapping[str, Any], patterns: Collection[str]) -> set[
             first = next((name for name in returned if name.startswith(pattern)), next(iter(returned)))
             raise Misused(
                 f"frozen has {pattern!r}, which matches no weight of initial_weights: expected a name such as {first!r}, in which * "
-                "stands for any text"
+                "matches any text"
             )
         names |= matched
     return names

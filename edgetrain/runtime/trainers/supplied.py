@@ -1,4 +1,4 @@
-"""What a `train` that was made by `from_flower` brings along, so that its file need not define it."""
+"""The definitions that `from_flower` attaches to `train`, so that the trainer's file can omit them."""
 
 import os
 from collections.abc import Callable, Collection
