@@ -58,13 +58,15 @@ class Outcome:
 class TrainingProgram:
     """A program with its `task.json`. Not thread-safe."""
 
-    def __init__(self, program: bytes, spec: TaskSpec, engine: EngineName | None = None) -> None:
+    def __init__(self, program: bytes, spec: TaskSpec, engine: EngineName | None = None, threads: int = 1) -> None:
         """Load `program`, a .tflite file. Its steps run in C if possible, or in the given `engine`.
+
+        It computes in at most `threads` threads. No result depends on their number.
 
         Raises:
             ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
         """
-        self.spec = spec
+        self.spec, self.threads = spec, threads
         self._bytes = program  # LiteRT uses this buffer without copying it
         self._interpreter = load(program)
         infer_batch, answer = check_signatures(self._interpreter, spec)
