@@ -70,7 +70,7 @@ def build(system: str, machine: str, folder: Path = FOLDER) -> Path:
             list(pool.map(_run, commands.values()))
         parts = [str(PROCESSOR), *commands] if machine == "x86_64" else list(commands)
         library = there / file_name(system, machine)
-        _run(_compiler(target, "-O2", "-fPIC", "-shared", "-s", *parts, "-lm", "-o", str(library)))
+        _run(_compiler(target, "-O2", "-fPIC", "-shared", "-s", *parts, "-lm", "-lpthread", "-o", str(library)))
         library.chmod(0o644)
         return library.replace(folder / library.name)
 

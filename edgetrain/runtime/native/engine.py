@@ -33,20 +33,27 @@ class NativeEngine:
 
     name: Final = "native"
 
-    def __init__(self, library: Library, spec: TaskSpec, answer: tuple[int, ...] | None = None) -> None:
+    def __init__(
+        self, library: Library, spec: TaskSpec, answer: tuple[int, ...] | None = None, threads: int = 1
+    ) -> None:
         """Lay out the plan of `spec`. `answer` is the shape of one example's output, by default a vector.
+
+        The engine uses at most `threads` threads, the caller's included. No byte of a result depends on their number.
 
         Raises:
             ProgramInvalid: the plan does not match the rest of `spec`, or `answer`.
             MemoryError: a batch needs more memory than is available.
+            ValueError: `threads` is below 1.
         """
+        if threads < 1:
+            raise ValueError(f"threads is {threads}: expected at least 1")
         steps = laid_out(spec)
         last = steps[-1].shapes.result
         if answer is not None and prod(answer) != last.size:
             raise ProgramInvalid(f"the plan in task.json ends with {last}: the program's output is {list(answer)}")
         self._library, self._batch, self._label = library, spec.program_batch, spec.y[0].name
         self._room = room = _room(steps, spec)
-        self._about = about = structures.described(steps, spec, room)
+        self._about = about = structures.described(steps, spec, room, threads)
         size = library.network_bytes(ctypes.byref(about))
         if size <= 0:
             raise MemoryError(f"no memory for a network of {len(steps)} steps")

@@ -19,6 +19,9 @@ ACTIVATIONS: Final = (None, "relu", *get_args(PlannedActivation))
 OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
 #: What a pass does with gradients.
 DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE = range(5)
+MOST_THREADS: Final = 32
+#: Work counts this many times when C decides whether to split it. Tests raise it, so that small networks are split too.
+MAGNIFIED: Final = 1
 
 
 def _fields(kind: Any, names: str) -> list[tuple[str, Any]]:
@@ -67,7 +70,7 @@ class Description(ctypes.Structure):
         ("weights", ctypes.POINTER(Weight)),
         ("rule", ctypes.POINTER(Rule)),
         *_fields(ctypes.c_int64, "input_size label_size factor_size noise_size"),
-        *_fields(ctypes.c_int32, "step_count weight_count batch loss"),
+        *_fields(ctypes.c_int32, "step_count weight_count batch loss threads magnified"),
     )
 
 
@@ -75,7 +78,7 @@ class Description(ctypes.Structure):
 FORMAT: Final = sum(1000**i * ctypes.sizeof(one) for i, one in enumerate((Description, Rule, Weight, Step)))
 
 
-def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int) -> Description:
+def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int, threads: int = 1) -> Description:
     """Return the description of a plan's steps, for `batch` examples. It keeps the arrays to which it points alive."""
     weights = (Weight * len(spec.weights))(
         *(Weight(one.size, 0, 0, one.name in spec.statistics) for one in spec.weights)
@@ -84,7 +87,7 @@ def described(steps: Sequence[LaidStep], spec: TaskSpec, batch: int) -> Descript
         for weight, factors in zip(laid.step.weights, laid.step.penalties, strict=False):
             weights[weight].l1, weights[weight].l2 = factors
     sizes = spec.seen.size, spec.y[0].size, prod(spec.steps) * spec.weighted, spec.noise
-    counts = len(steps), len(weights), batch, LOSSES.index(spec.loss)
+    counts = len(steps), len(weights), batch, LOSSES.index(spec.loss), min(threads, MOST_THREADS), MAGNIFIED
     return Description((Step * len(steps))(*map(_in_c, steps)), weights, ctypes.pointer(Rule()), *sizes, *counts)
 
 

@@ -27,9 +27,9 @@ static Work work_in(const Network *net, const Node *node, Room *own, Room *scrat
     w.dropped = floats(scratch, w.queries * w.keys), w.due = floats(scratch, w.queries * w.keys);
     return w;
 }
-static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->scratch.base, 0}); }
+static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0}); }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) { work_in(net, node, own, scratch); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
 
 /* Convert a head's scores into probabilities, L rows at a time so that their sums do not wait for each other. */
 static void softmax(const Work *w, int causal, float *scores) {

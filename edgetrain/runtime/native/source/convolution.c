@@ -42,11 +42,11 @@ static Work work_in(const Network *net, const Node *node, Room *own, Room *scrat
     return w;
 }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) { work_in(net, node, own, scratch); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
 
 /* Return the memory of a pass, with its tables and its borders of zeros. */
 static Work prepared(const Network *net, const Node *node, int batch) {
-    const Work w = work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->scratch.base, 0});
+    const Work w = work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0});
     const Step *s = &node->step;
     const Window k = s->window;
     const long C = s->in.channels, pitch = w.frame.width * C, group = least(w.group, batch);

@@ -21,9 +21,9 @@ static Work work_in(const Network *net, const Node *node, Room *own, Room *scrat
     w.results = results_in(net, node, net->about.batch, own, scratch);
     return w;
 }
-static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->scratch.base, 0}); }
+static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0}); }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) { work_in(net, node, own, scratch); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
 
 int is_factored(const Network *net, const Node *node) {
     const Step *s = &node->step;

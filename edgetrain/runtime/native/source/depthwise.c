@@ -41,11 +41,11 @@ static Work work_in(const Network *net, const Node *node, Room *own, Room *scrat
     return w;
 }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) { work_in(net, node, own, scratch); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
 
 /* Return the memory of a pass, with the kernel's tables and the frame's border of zeros. */
 static Work prepared(const Network *net, const Node *node) {
-    const Work w = work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->scratch.base, 0});
+    const Work w = work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0});
     const Window k = node->step.window;
     const long C = node->step.in.channels;
     for (long e = 0; e < w.count; e++) {

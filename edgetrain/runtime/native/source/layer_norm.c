@@ -17,9 +17,8 @@ static Work work_in(const Network *net, const Node *node, Room *own) {
     return w;
 }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) {
-    (void)scratch;
-    work_in(net, node, own);
+static void lay(const Network *net, const Node *node, Rooms *rooms) {
+    work_in(net, node, &rooms->own);
 }
 
 static void forward(Network *net, Node *node, int batch) {

@@ -68,8 +68,8 @@ static int share_slots(Network *net) {
 static int64_t lay(Network *net, Room room) {
     const Description *about = &net->about;
     const int64_t batch = about->batch;
-    Room scratch = {0, 0};
-    uintptr_t most_scratch = 0;
+    Room local = {0, 0};
+    long most_shared = 0, most_local = 0;
     connect(net);
     net->nodes[0].result = floats(&room, about->input_size * batch);
     net->labels = floats(&room, about->label_size * batch);
@@ -78,12 +78,12 @@ static int64_t lay(Network *net, Room room) {
     for (Weight *w = about->weights; w < about->weights + about->weight_count; w++) w->values = floats(&room, w->size);
     for (Weight *w = about->weights; w < about->weights + about->weight_count; w++) w->gradient = floats(&room, w->size);
     EACH_NODE {
-        Room own = scratch = (Room){0, 0};
+        Rooms rooms = {{0, 0}, {0, 0}, {0, 0}};
         node->result = floats(&room, node->size * batch);
         if (is_curved(&node->step)) node->slopes = floats(&room, node->size * batch);
-        if (node->operator->lay) node->operator->lay(net, node, &own, &scratch);
-        node->own.base = (uintptr_t)take(&room, (int64_t)own.used);
-        most_scratch = scratch.used > most_scratch ? scratch.used : most_scratch;
+        if (node->operator->lay) node->operator->lay(net, node, &rooms);
+        node->own.base = (uintptr_t)take(&room, (int64_t)rooms.own.used);
+        most_shared = most(most_shared, (long)rooms.shared.used), most_local = most(most_local, (long)rooms.local.used);
     }
     for (int slot = share_slots(net); slot; slot--) {
         int64_t largest = 0;
@@ -91,9 +91,9 @@ static int64_t lay(Network *net, Room room) {
         float *due = floats(&room, largest * batch);
         EACH_NODE if (node->slot == slot) node->due = due;
     }
-    scratch = (Room){0, 0};
-    if (about->loss >= CENTRES) lay_detection(net->nodes[about->step_count].step.out, &scratch);
-    net->scratch.base = (uintptr_t)take(&room, most((long)most_scratch, (long)scratch.used));
+    if (about->loss >= CENTRES) lay_detection(net->nodes[about->step_count].step.out, &local);
+    net->shared.base = (uintptr_t)take(&room, most_shared);
+    for (int i = 0; i < about->threads; i++) net->local[i].base = (uintptr_t)take(&room, most(most_local, (long)local.used));
     return (int64_t)room.used;
 }
 

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <string.h>
 #include "room.h"
+#include "threads.h"
 
 enum {
     CONVOLUTION, DEPTHWISE, DENSE, MAX_POOLING, AVERAGE_POOLING, ACTIVATION, RESCALING, UPSAMPLING, ADD, MULTIPLY, CONCATENATE, CROP,
@@ -57,14 +58,18 @@ typedef struct {
     int64_t input_size, label_size, factor_size; /* floats of one example; the factors are its labels' weights */
     int64_t noise_size;                         /* of a batch */
     int32_t step_count, weight_count, batch, loss;
+    int32_t threads, magnified;                 /* work counts `magnified` times when it is split; only tests set more than 1 */
 } Description;
 
 typedef struct Node Node;
 typedef struct Network Network;
 
+/* The memory that a node keeps from pass to pass; and the scratch memory of all nodes: one for all threads, and one for each. */
+typedef struct { Room own, shared, local; } Rooms;
+
 typedef struct {
-    /* Take the memory that the node keeps from pass to pass, and its scratch memory, which all nodes share. May be 0. */
-    void (*lay)(const Network *net, const Node *node, Room *own, Room *scratch);
+    /* Take the node's memory. May be 0. */
+    void (*lay)(const Network *net, const Node *node, Rooms *rooms);
     void (*forward)(Network *net, Node *node, int batch);
     /* Give the sources and the weights their gradients. It may overwrite the node's own. */
     void (*backward)(Network *net, Node *node, int batch);
@@ -81,6 +86,7 @@ struct Node {
     int32_t readers, slot;                      /* number of uses of the result, and which shared array is `due` */
     int32_t learns;                             /* this node or one that it depends on has weights */
     int32_t has_due;                            /* `due` has a gradient in this pass */
+    int64_t splits;                             /* how many of its jobs had several pieces */
     float *result, *due, *slopes;               /* [batch][size]: the result, the loss's gradient by it, the activation's derivative */
     Room own;
 };
@@ -89,7 +95,7 @@ struct Network {
     Description about;
     Node *nodes;                                /* [0] is the input */
     float *labels, *factors, *noise;
-    Room scratch;
+    Room shared, local[MOST_THREADS];
     /* Of the pass in progress: */
     int32_t training, mode;
     int32_t is_private;                         /* gradients are wanted for each example */
@@ -97,6 +103,9 @@ struct Network {
     int32_t has_unknown_id;                     /* an embedding got an id for which it has no row */
     float rate, share;                          /* the factors of the gradients, and of the statistics' changes */
 };
+
+/* Return the rooms from which a thread takes what `lay` took. */
+#define ROOMS(net, node, thread) (&(Rooms){(node)->own, (net)->shared, (net)->local[thread]})
 
 static inline long pixels_of(Shape shape) { return (long)shape.height * shape.width; }
 static inline long size_of(Shape shape) { return pixels_of(shape) * shape.channels; }

@@ -32,9 +32,8 @@ static Work work_in(const Network *net, const Node *node, Room *own) {
 }
 static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}); }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) {
-    (void)scratch;
-    work_in(net, node, own);
+static void lay(const Network *net, const Node *node, Rooms *rooms) {
+    work_in(net, node, &rooms->own);
 }
 
 /* Begin a span's sums around `centre`. Squares around 0 would lose the variance of numbers that are far from 0. */

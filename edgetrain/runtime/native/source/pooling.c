@@ -80,9 +80,8 @@ static void pool_mean(Window w, Shape in, Shape out, const float *x, float *y) {
     }
 }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) {
-    (void)scratch;
-    if (node->step.operator == MAX_POOLING) floats(own, node->size * net->about.batch);
+static void lay(const Network *net, const Node *node, Rooms *rooms) {
+    if (node->step.operator == MAX_POOLING) floats(&rooms->own, node->size * net->about.batch);
 }
 
 static void forward(Network *net, Node *node, int batch) {

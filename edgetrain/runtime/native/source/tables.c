@@ -6,9 +6,8 @@
 #include "updates.h"
 #include "vectors.h"
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) {
-    (void)own;
-    floats(scratch, net->about.weights[node->step.weight].size);
+static void lay(const Network *net, const Node *node, Rooms *rooms) {
+    floats(&rooms->local, net->about.weights[node->step.weight].size);
 }
 
 /* Return the row for an id, or -1. As in Keras, it is rounded towards zero, and a negative one counts from the end. */
@@ -28,7 +27,7 @@ static void embedding_forward(Network *net, Node *node, int batch) {
 static void embedding_backward(Network *net, Node *node, int batch) {
     const long C = node->step.out.channels, size = net->about.weights[node->step.weight].size, rows = size / C;
     const Due direct = destination(net, node->step.weight);
-    float *change = direct.at ? direct.at : floats(&(Room){net->scratch.base, 0}, size);
+    float *change = direct.at ? direct.at : floats(&(Room){net->local[0].base, 0}, size);
     cleared_due(node->from[0], batch); /* ids have no gradient */
     if (!direct.add) memset(change, 0, 4 * size);
     for (long i = 0; i < batch * node->from[0]->size; i++) copy(change + most(row_of(node->from[0]->result[i], rows), 0) * C, node->due + i * C, C, 1);

@@ -74,9 +74,9 @@ static Work work_in(const Network *net, const Node *node, Room *own, Room *scrat
     w.results = results_in(net, node, w.group, own, scratch);
     return w;
 }
-static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->scratch.base, 0}); }
+static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0}); }
 
-static void lay(const Network *net, const Node *node, Room *own, Room *scratch) { work_in(net, node, own, scratch); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
 
 /* Return the block of a kernel, or of its gradient, that begins at channel c and filter n. */
 static Filters block_of(const Work *w, const float *kernel, long c, long n) {
