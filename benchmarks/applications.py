@@ -1,64 +1,64 @@
 """Build the training programs of networks from `keras.applications`, without pretrained weights, and train each for a few steps.
 
-python -m benchmarks.applications [NAME ...] [--side 96]
+    python -m benchmarks.applications [NAME ...] [--side 96] [--write]
+
+The build is measured as in `benchmarks.step`. Training uses all cores. Linux only.
 """
 
 import argparse
+import os
+import sys
+import tempfile
 import time
+from pathlib import Path
 from typing import Final
 
 import numpy as np
 
-from edgetrain import keys
+from benchmarks.step_build import BUILD_HEAD, build_cells, compare_build, file_that_calls
+from benchmarks.step_program import program_in, weights_in
+from benchmarks.tables import Table, add_write_option
 from edgetrain.contracts import ClientSettings
-from edgetrain.federated import weights
-from edgetrain.runtime.program import TrainingProgram
-from edgetrain.tasks.compiler.building import build_program
-from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.silence import quiet
 
 NAMES: Final = ("MobileNet", "MobileNetV2", "MobileNetV3Small", "MobileNetV3Large", "EfficientNetB0", "ResNet50")
 CLASSES: Final = 10
 STEPS: Final = 8
 SETTINGS: Final = ClientSettings(steps=STEPS, optimizer="adam", learning_rate=0.001)
+HEAD: Final = ("network", *BUILD_HEAD, "step, s", f"loss in {STEPS} steps", "`model.tflite`")
 
 
-def measured(name: str, side: int) -> str:
+def measured(name: str, side: int) -> tuple[str, ...]:
     """Return the row of one network: it learns the labels of one batch of noise by heart."""
-    with quiet():
-        import keras
-    began = time.monotonic()
-    task = task_of_model(
-        lambda: getattr(keras.applications, name)(weights=None, input_shape=(side, side, 3), classes=CLASSES), name
-    )
-    built = build_program(task)
-    seconds, rng = time.monotonic() - began, np.random.default_rng(0)
-    with quiet():
-        program, base = (
-            TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec),
-            weights.decode(built.files[keys.WEIGHTS_FILE]),
-        )
-    x, y = (
-        255 * rng.random((SETTINGS.batch_size, side, side, 3), np.float32),
-        {"y": np.arange(SETTINGS.batch_size) % CLASSES},
-    )
+    with tempfile.TemporaryDirectory(prefix="edgetrain-application-") as scratch:
+        folder, shape = Path(scratch), (side, side, 3)
+        call = f"applications.{name}(weights=None, input_shape={shape}, classes={CLASSES})"
+        built = compare_build(file_that_calls("keras", call, folder), folder)
+        with quiet():
+            program, base = program_in(folder, len(os.sched_getaffinity(0))), weights_in(folder)
+    rng = np.random.default_rng(0)
+    x, y = 255 * rng.random((SETTINGS.batch_size, *shape), np.float32), {"y": np.arange(SETTINGS.batch_size) % CLASSES}
     began = time.monotonic()
     trained = program.train(base, x, y, SETTINGS, rng, deadline=None).weights
     step = (time.monotonic() - began) / STEPS
     losses = f"{program.loss(base, x, y):.2f} to {program.loss(trained, x, y):.2f}"
-    return f"| {name} | {built.spec.parameters:,} | {seconds:.0f} | {step:.1f} | {losses} | {'yes' if built.spec.frozen else 'no'} |"
+    return name, *build_cells(built), f"{step:.2f}", losses, "yes" if program.spec.frozen else "no"
 
 
 def main() -> None:
-    """Print the table."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("names", nargs="*", default=NAMES)
-    parser.add_argument("--side", type=int, default=96)
+    """Print the table. With `--write`, the page gets each row as soon as it is measured."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("names", nargs="*", default=NAMES, help="functions of `keras.applications`")
+    parser.add_argument("--side", type=int, default=96, help="of the pictures, in pixels")
+    add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
-    print(f"| network | parameters | build, seconds | step, seconds | loss in {STEPS} steps | `model.tflite` |")
-    print("| --- | ---: | ---: | ---: | ---: | --- |")
+    table = Table("applications", *HEAD, order=NAMES)
     for name in arguments.names:
-        print(measured(name, arguments.side), flush=True)
+        sys.stderr.write(f"benchmarks: {name}\n")
+        table.add_row(*measured(name, arguments.side))
+        if arguments.write:
+            table.write(arguments.write)
+    print(table)
 
 
 if __name__ == "__main__":

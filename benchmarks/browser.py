@@ -24,15 +24,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-import numpy as np
-
 from benchmarks.peers import HOME, ROOT
-from benchmarks.step_methods import BATCH, RATE, SEED, LeafShape, build
+from benchmarks.step_build import build, task_file
+from benchmarks.step_program import noise, program_in, train, weights_in
+from benchmarks.step_turns import BATCH, RATE, SEED
 from benchmarks.tables import Table, add_write_option
-from edgetrain import keys
 from edgetrain.cli.browser import browser, find_browser
-from edgetrain.contracts import TaskSpec
-from edgetrain.federated import weights
 from edgetrain.runtime.program import TrainingProgram
 
 if TYPE_CHECKING:
@@ -41,6 +38,7 @@ if TYPE_CHECKING:
 SIZE: Final = "118k"
 TFJS: Final = "4.22.0"
 PACKAGES: Final = ("@tensorflow/tfjs", "@tensorflow/tfjs-backend-wasm")
+X, Y = noise(200, (28, 28, 1), 62)
 #: Passes over the examples in a round; the first one warms up and is not measured.
 PASSES: Final = 4
 OURS, PYTHON = "web app", "Python's LiteRT"
@@ -62,10 +60,9 @@ def lay_out(folder: Path) -> None:
         for path in (tfjs() / package / "dist").glob("*"):
             if path.name in {"tf.min.js", "tf-backend-wasm.min.js"} or path.suffix == ".wasm":
                 shutil.copy(path, folder)
-    build(SIZE, folder)
-    data = LeafShape().load()
-    (folder / "x.bin").write_bytes(data.x.astype("<f4").tobytes())
-    (folder / "y.bin").write_bytes(data.y.astype("<f4").tobytes())
+    build(task_file(SIZE, folder), folder)
+    (folder / "x.bin").write_bytes(X.astype("<f4").tobytes())
+    (folder / "y.bin").write_bytes(Y.astype("<f4").tobytes())
     settings = {"worker": f"assets/{worker.name}", "passes": PASSES, "batch": BATCH, "rate": RATE, "seed": SEED}
     (folder / "given.json").write_text(json.dumps(settings))
 
@@ -109,12 +106,11 @@ class Quiet(http.server.SimpleHTTPRequestHandler):
         pass
 
 
-def python_seconds(program: TrainingProgram, base: Any, x: Any, y: Any) -> float:
+def python_seconds(program: TrainingProgram, base: Any) -> float:
     """Return the seconds of a pass over the examples."""
-    settings, rng = LeafShape.client, np.random.default_rng(SEED)
     started = time.perf_counter()
     for _ in range(PASSES - 1):
-        program.train(base, x, {"y": y}, settings, rng, deadline=None)
+        train(program, base, X, Y)
     return (time.perf_counter() - started) / (PASSES - 1)
 
 
@@ -128,9 +124,7 @@ def measure(rounds: int) -> dict[str, Any]:
     with tempfile.TemporaryDirectory(prefix="edgetrain-browser-") as scratch:
         folder = Path(scratch)
         lay_out(folder)
-        spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_text())
-        program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
-        base, data = weights.decode((folder / keys.WEIGHTS_FILE).read_bytes()), LeafShape().load()
+        program, base = program_in(folder), weights_in(folder)
         with served(folder) as url, browser(chromium) as running:
             page = running.new_page()
             page.set_default_timeout(PATIENCE_MS)
@@ -138,7 +132,7 @@ def measure(rounds: int) -> dict[str, Any]:
             version = running.version
             for number in range(rounds):
                 say(f"round {number + 1} of {rounds}")
-                seconds[PYTHON].append(python_seconds(program, base, data.x, data.y))
+                seconds[PYTHON].append(python_seconds(program, base))
                 seconds[OURS].append(page.evaluate("() => ours()"))
             for backend in BACKENDS:
                 try_peer(page, backend, seconds, cannot)

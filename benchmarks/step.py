@@ -1,140 +1,156 @@
-"""Compare a client's work on 200 examples in Edgetrain's training program, in TensorFlow's cached step and in PyTorch.
+"""Compare Edgetrain with TensorFlow and PyTorch: a training step on one core and on all cores, and the build before the first step.
 
-    python -m benchmarks.step [--sizes 118k 1.7M 6.6M lstm] [--networks resnet8 ...] [--settings] [--rounds 15] [--fresh 5] [--json]
+    python -m benchmarks.step [--sizes 118k 1.7M 6.6M] [--networks resnet8 ...] [--settings] [--rounds 5] [--fresh 3] [--json] [--write]
 
-All do the same: load the global weights, do 10 steps of plain SGD with 20 examples, return the weights; on one thread of one core,
-alternately. A ratio is the median of the rounds' ratios. Processor time hardly depends on the machine's other load. `first step` is the
-cost for a short-lived client: from the start of a new process to the end of its first step, with the peak of its resident memory, as the
-median of several processes. Linux only.
+All clients do the same, in turns: load the global weights, do up to 10 steps of plain SGD with 20 examples, return the weights. A ratio is
+the median of the rounds' ratios: of processor time on one core, and of elapsed time on all cores, which needs an idle machine. The build's
+ratio compares the processor time of `edgetrain tasks build` with that of Keras to the end of its first step, both in new processes.
 
-`--sizes`, `--networks` and `--settings` select what is measured. Without them it is everything except `lstm`. The first run installs
-PyTorch into a separate environment. With `EDGETRAIN_ENGINE=litert` the program runs in LiteRT.
+`--sizes`, `--networks` and `--settings` select what is measured. Without them it is everything. The first run installs PyTorch into a
+separate environment. With `EDGETRAIN_ENGINE=litert` the program runs in LiteRT. `taskset` limits the cores. Linux only.
 """
 
 import argparse
 import json
 import os
 import platform
-import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from importlib import metadata
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
-from benchmarks.networks import DENSE, OTHERS, TUNED
-from benchmarks.peers import PEERS, ROOT, python_of
-from benchmarks.step_figures import first_step_summary, network_row, settings_rows, shares_of_peak
-from benchmarks.step_methods import LSTM, SIZES
+from benchmarks import step_settings
+from benchmarks.networks import DENSE, FILES, GROUPS, NAMES, SIZES, STEPS
+from benchmarks.peers import PEERS, python_of
+from benchmarks.step_build import ProcessFailed, build, compare_build, output_of, task_file
+from benchmarks.step_figures import ALL, ONE, medians, step_figures
 from benchmarks.step_peak import Peak
-from benchmarks.step_report import show
+from benchmarks.step_report import tables
+from benchmarks.step_turns import Turn, Work, Worker, alternately, on_cores, worker
 from benchmarks.tables import add_write_option
 
-KINDS: Final = ("program", "tensorflow")
-GROUPS: Final = {"tuned": tuple(TUNED), "others": tuple(OTHERS)}
+
+@contextmanager
+def started_workers(cores: set[int]) -> Iterator[dict[str, Worker]]:
+    """Yield the workers by name, in the order in which they load a network: the first writes the examples."""
+    pythons = {"tensorflow": Path(sys.executable), "torch": python_of("torch"), "program": Path(sys.executable)}
+    with ExitStack() as stack:
+        started = [
+            stack.enter_context(worker(f"{kind} {name}", [python, "-m", f"benchmarks.step_{kind}"], chosen))
+            for kind, python in pythons.items()
+            for name, chosen in ((ONE, {min(cores)}), (ALL, cores))
+        ]
+        yield {one.name: one for one in started}
 
 
-def child(*arguments: str) -> dict[str, Any]:
-    """Run one measurement in a new process.
-
-    Raises:
-        SystemExit: it failed.
-    """
-    command = [sys.executable, "-m", "benchmarks.step_methods", *arguments]
-    # On some processors TensorFlow does not enable oneDNN by default, and is then twice as slow.
-    best = {"TF_CPP_MIN_LOG_LEVEL": "3", "TF_ENABLE_ONEDNN_OPTS": "1"}
-    environment = {**os.environ, **best, "OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1"}
-    done = subprocess.run(command, cwd=ROOT, env=environment, check=False, capture_output=True, text=True)
-    if done.returncode:
-        raise SystemExit(f"{done.stderr}benchmarks: `{' '.join(arguments[:2])}` ended with status {done.returncode}")
-    measured: dict[str, Any] = json.loads(done.stdout)
-    return measured
-
-
-def measure(name: str, rounds: int, fresh: int, torch: Path) -> dict[str, Any]:
-    """Return the figures for one network. `torch` is the peer's interpreter."""
-    with tempfile.TemporaryDirectory(prefix="edgetrain-step-") as folder:
-        built = child("build", name, folder)
-        row = network_row(name, built, child("compare", name, folder, str(rounds), str(torch)))
-        if fresh and "refused" not in built:
-            first = [{kind: child("first-step", name, folder, kind) for kind in KINDS} for _ in range(fresh)]
-            row["first_step"] = {kind: first_step_summary([runs[kind] for runs in first]) for kind in KINDS}
-    return row
-
-
-def measure_settings(rounds: int) -> list[dict[str, Any]]:
-    """Return the figures for the client settings.
+def compare_steps(workers: Mapping[str, Worker], work: Work, rounds: int) -> dict[str, Any]:
+    """Let the clients of all workers take turns with a built network, and return its figures.
 
     Raises:
-        SystemExit: the build refuses their network.
+        SystemExit: PyTorch's twin is another network, or Edgetrain's results differ between turns.
     """
+    turns: dict[str, Turn] = {}
+    facts = {}
+    for name, one in workers.items():
+        clients, facts[name] = one.load(work)
+        turns |= clients
+    keras, twin, program = (facts[f"{kind} {ONE}"] for kind in ("tensorflow", "torch", "program"))
+    if twin["trainable"] != keras["trainable"]:
+        raise SystemExit(
+            f"the PyTorch twin of {work.name} has {twin['trainable']:,} trainable parameters: expected {keras['trainable']:,}, as in Keras"
+        )
+    times = alternately(turns, rounds)
+    if len(workers[f"program {ONE}"].digests | workers[f"program {ALL}"].digests) != 1:
+        raise SystemExit(f"the weights of {work.name} differ between turns: expected the same bytes on any cores")
+    return {**program, "multiply_adds": keras["multiply_adds"], **step_figures(times, work.steps)}
+
+
+def measure(name: str, workers: Mapping[str, Worker], rounds: int, fresh: int) -> dict[str, Any]:
+    """Build a network, and return its figures. `fresh` is the number of new processes whose first step is measured."""
     with tempfile.TemporaryDirectory(prefix="edgetrain-step-") as folder:
-        built = child("build", DENSE, folder)
-        if "refused" in built:
-            raise SystemExit(f"{DENSE} is refused: {built['refused']}")
-        cpu = child("settings", DENSE, folder, str(rounds))["cpu_seconds"]
-    return [row | {"engine": built["engine"]} for row in settings_rows(cpu)]
+        file = task_file(name, Path(folder))
+        row = {"network": name, **compare_build(file, Path(folder))}
+        row |= compare_steps(workers, Work(name, str(file), folder, STEPS[name]), rounds)
+        if fresh:
+            row["first_step"] = medians([output_of("benchmarks.step_first", "program", folder) for _ in range(fresh)])
+    return row | {"load": round(os.getloadavg()[0], 2)}
+
+
+def measure_settings(core: int) -> list[dict[str, Any]]:
+    """Return the figures for the client settings."""
+    with tempfile.TemporaryDirectory(prefix="edgetrain-step-") as folder:
+        build(task_file(DENSE, Path(folder)), Path(folder))
+        with on_cores({core}):
+            return step_settings.compare_settings(Path(folder))
 
 
 def read_arguments(given: Sequence[str] | None = None) -> argparse.Namespace:
-    """Return the arguments, with the names of networks in place of groups."""
+    """Return the arguments. `names` has the selected networks, in the order of the tables."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--sizes", nargs="+", default=[], choices=(*SIZES, LSTM), help="measure these LEAF networks")
+    parser.add_argument("--sizes", nargs="+", default=[], choices=(*SIZES, "lstm"), help="measure these LEAF networks")
     parser.add_argument(
         "--networks",
         nargs="+",
         default=[],
-        choices=(*GROUPS, *TUNED, *OTHERS),
+        choices=(*GROUPS, *FILES),
         metavar="NAME",
         help="measure these groups or files of benchmarks/networks: %(choices)s",
     )
     parser.add_argument("--settings", action="store_true", help="compare optimizers and other settings with plain SGD")
-    parser.add_argument("--rounds", type=int, default=15, help="of 200 examples each (at least 2)")
-    parser.add_argument(
-        "--fresh", type=int, default=5, help="processes whose first step is measured, for each kind and each of --sizes"
-    )
+    parser.add_argument("--rounds", type=int, default=5, help="turns of each client with each network")
+    parser.add_argument("--fresh", type=int, default=3, help="processes whose first step is measured, for each size")
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
     add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args(given)
-    if arguments.rounds < 2 or arguments.fresh < 0:
-        parser.error("--rounds: expected at least 2; --fresh: expected at least 0")
+    if arguments.rounds < 1 or arguments.fresh < 0:
+        parser.error("--rounds: expected at least 1; --fresh: expected at least 0")
     if not (arguments.sizes or arguments.networks or arguments.settings):
         arguments.sizes, arguments.networks, arguments.settings = list(SIZES), list(GROUPS), True
-    chosen = {name for entry in arguments.networks for name in GROUPS.get(entry, (entry,))}
-    arguments.networks = [name for name in (*TUNED, *OTHERS) if name in chosen]
+    chosen = {name for entry in (*arguments.sizes, *arguments.networks) for name in GROUPS.get(entry, (entry,))}
+    arguments.names = [name for name in NAMES if name in chosen]
     return arguments
 
 
 def main() -> None:
-    """Read the arguments, measure, and print."""
-    arguments = read_arguments()
-    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})  # children inherit it
-    peak, results, settings = Peak(), [], []
-    peak.measure()
-    for name in (*arguments.sizes, *arguments.networks):
-        sys.stderr.write(f"benchmarks: {name}\n")
-        fresh = arguments.fresh if name in arguments.sizes else 0
-        results.append(measure(name, arguments.rounds, fresh, python_of("torch")))
+    """Measure and print. With `--write`, the page gets each network's rows as soon as they are measured."""
+    arguments, cores, peak, failed = read_arguments(), os.sched_getaffinity(0), Peak(), []
+    versions = {name: metadata.version(name) for name in ("ai-edge-litert", "keras", "numpy")}
+    document: dict[str, Any] = {
+        "benchmark": "step",
+        "machine": platform.machine(),
+        "python": platform.python_version(),
+        "cores": len(cores),
+        "load_before": round(os.getloadavg()[0], 2),
+        "versions": versions | {"torch": dict(pin.split("==") for pin in PEERS["torch"])["torch"]},
+        "results": [],
+        "settings": [],
+    }
+
+    def record(part: str, rows: list[dict[str, Any]]) -> None:
         peak.measure()
+        document["peak_multiply_adds"] = round(peak.best)
+        document[part] += rows
+        for table in tables(document) if arguments.write else ():
+            table.write(arguments.write)
+
     if arguments.settings:
         sys.stderr.write("benchmarks: client settings\n")
-        settings = measure_settings(arguments.rounds)
-    versions = {name: metadata.version(name) for name in ("ai-edge-litert", "keras", "numpy")}
-    machine = {"machine": platform.machine(), "python": platform.python_version(), "load": round(os.getloadavg()[0], 2)}
-    document = {
-        "benchmark": "step",
-        **machine,
-        "cores": 1,
-        "versions": versions | {"torch": dict(pin.split("==") for pin in PEERS["torch"])["torch"]},
-        "peak_multiply_adds": round(peak.best),
-        "results": [row | {"of_peak": shares_of_peak(row, peak.best)} for row in results],
-        "settings": settings,
-    }
-    if arguments.json:
-        print(json.dumps(document, indent=2))
-    else:
-        show(document, arguments.write)
+        record("settings", measure_settings(min(cores)))
+    with ExitStack() as stack:
+        workers = stack.enter_context(started_workers(cores)) if arguments.names else {}
+        for name in arguments.names:
+            sys.stderr.write(f"benchmarks: {name}\n")
+            try:
+                record("results", [measure(name, workers, arguments.rounds, arguments.fresh if name in SIZES else 0)])
+            except ProcessFailed as error:
+                sys.stderr.write(f"{error}\n")
+                failed.append(name)
+    print(json.dumps(document, indent=2) if arguments.json else "\n\n".join(map(str, tables(document))))
+    if failed:
+        raise SystemExit(f"benchmarks: not measured because of the errors above: {', '.join(failed)}")
 
 
 if __name__ == "__main__":

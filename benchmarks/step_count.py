@@ -34,7 +34,8 @@ def multiply_adds(model: Any) -> int:
         for layer in layers_within(model):
             stack.enter_context(patch.object(layer, "call", counting(layer, layer.call)))
         model(np.zeros((1, *model.input_shape[1:]), np.float32))
-    return 3 * sum(products) - products[0]
+    directions = 2 if isinstance(model.layers[0], layers.Bidirectional) else 1
+    return 3 * sum(products) - directions * products[0]
 
 
 def _products(layer: Any, inputs: list[Any], output: Any) -> list[int]:

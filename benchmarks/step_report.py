@@ -1,84 +1,73 @@
-"""Print the figures of `benchmarks.step` as tables."""
+"""The tables of `benchmarks.step`."""
 
-from collections.abc import Mapping, Sequence
-from pathlib import Path
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from benchmarks.networks import NAMES
+from benchmarks.step_build import BUILD_HEAD, build_cells
+from benchmarks.step_figures import PEERS, share_of_peak
 from benchmarks.tables import Table
 
 Rows = Sequence[Mapping[str, Any]]
-NAMES: Final = {"native": "C", "litert": "LiteRT"}
-#: A refusal's message is cut after this many characters. The JSON has all of it.
-REASON: Final = 160
+ENGINES: Final = {"native": "C", "litert": "LiteRT"}
+STEP_HEAD: Final = ("network", "Edgetrain, ms", "TensorFlow, ms", "PyTorch, ms", "of the faster peer")
+ORDER: Final = [f"`{name}`" for name in NAMES]
 
 
-def show(document: Mapping[str, Any], page: Path | None) -> None:
-    """Print each table that has rows, and put it into the page."""
+def tables(document: Mapping[str, Any]) -> Iterator[Table]:
+    """Yield each table that has rows."""
     if results := document["results"]:
-        networks_table(results, document["peak_multiply_adds"]).show(page)
+        yield one_core_table(results, document["peak_multiply_adds"])
+        yield all_cores_table(results)
+        yield build_table(results)
     if document["settings"]:
-        settings_table(document["settings"]).show(page)
+        yield settings_table(document["settings"])
     if started := [row for row in results if "first_step" in row]:
-        first_step_table(started).show(page)
+        yield first_step_table(started)
 
 
-def networks_table(rows: Rows, peak: float) -> Table:
-    """Return the table of processor times."""
-    clients = "Edgetrain, ms", "TensorFlow, ms", "PyTorch, ms"
-    share = f"of the peak ({peak / 1e9:.0f} G multiply-adds/s)"
-    table = Table("step_networks", "network", "parameters", *clients, "of the faster peer", "aim", "engine", share)
-    group = None
+def one_core_table(rows: Rows, peak: float) -> Table:
+    """Return the table of a step's processor time on one core."""
+    table = Table("step_networks", *STEP_HEAD, "engine", "of the peak", order=ORDER)
     for row in rows:
-        if row["group"] != group:
-            group = row["group"]
-            table.add_row(f"*{group}*")
-        ms, aim = row["cpu_milliseconds"], _aim(row["aim_faster_peer"])
-        name, peers = (
-            (f"`{row['size']}`", f"{row['parameters']:,}"),
-            (f"{ms['tensorflow']:,.0f}", f"{ms['torch']:,.0f}"),
-        )
-        if "refused" in row:
-            table.add_row(*name, "refused", *peers, "", aim, _reason(row["refused"]))
-        else:
-            ours = f"{row['ratio_faster_peer']:.2f}", aim, NAMES[row["engine"]], f"{row['of_peak']['program']:.0%}"
-            table.add_row(*name, f"{ms['program']:,.0f}", *peers, *ours)
+        table.add_row(*_step_cells(row, "one_core"), ENGINES[row["engine"]], f"{share_of_peak(row, peak):.0%}")
+    return table
+
+
+def all_cores_table(rows: Rows) -> Table:
+    """Return the table of a step's elapsed time on all cores."""
+    table = Table("step_cores", *STEP_HEAD, "speed-up over one thread", order=ORDER)
+    for row in rows:
+        table.add_row(*_step_cells(row, "all_cores"), f"{row['all_cores']['speed_up']:.2f}")
+    return table
+
+
+def build_table(rows: Rows) -> Table:
+    """Return the table of builds."""
+    table = Table("step_build", "network", *BUILD_HEAD, order=ORDER)
+    for row in rows:
+        table.add_row(f"`{row['network']}`", *build_cells(row))
     return table
 
 
 def settings_table(rows: Rows) -> Table:
     """Return the table of client settings."""
-    table = Table("step_settings", "setting", "ms", "of SGD's time", "aim", "engine")
+    table = Table("step_settings", "setting", "ms", "of SGD's time", "engine")
     for row in rows:
-        figures = f"{row['cpu_milliseconds']:.1f}", f"{row['ratio']:.2f}"
-        table.add_row(row["setting"], *figures, _aim(row["aim"]), NAMES[row["engine"]])
+        table.add_row(row["setting"], f"{row['cpu_milliseconds']:.1f}", f"{row['ratio']:.2f}", ENGINES[row["engine"]])
     return table
 
 
 def first_step_table(rows: Rows) -> Table:
-    """Return the table that compares LEAF's networks with TensorFlow's, from the start of a process."""
-    table = Table(
-        "step", "parameters", "program / TensorFlow", "quartiles", "by CPU time", "aim", "ms", "first step s", "peak MB"
-    )
+    """Return the table of short-lived clients."""
+    table = Table("step", "network", "Edgetrain, s", "Keras, s", "Edgetrain, peak MB", "Keras, peak MB", order=ORDER)
     for row in rows:
-        first, ms = row["first_step"], row["milliseconds"]
-        pairs = (f"{first['program'][key]:g} / {first['tensorflow'][key]:g}" for key in ("seconds", "peak_mb"))
-        table.add_row(
-            f"{row['parameters']:,}",
-            f"{row['ratio']:.2f}",
-            " - ".join(f"{value:.2f}" for value in row["ratio_quartiles"]),
-            f"{row['ratio_cpu']:.2f}",
-            _aim(row["aim"]),
-            f"{ms['program']:g} / {ms['tensorflow']:g}",
-            *pairs,
-        )
+        both = row["first_step"], row["keras"]
+        seconds, memory = (f"{run['seconds']:.2f}" for run in both), (f"{run['peak_mb']:,.0f}" for run in both)
+        table.add_row(f"`{row['network']}`", *seconds, *memory)
     return table
 
 
-def _aim(aim: float | None) -> str:
-    return "" if aim is None else f"<= {aim:g}"
-
-
-def _reason(message: str) -> str:
-    """Return a message that fits into one cell."""
-    line = " ".join(message.replace("|", "/").split())
-    return line if len(line) <= REASON else f"{line[:REASON]}..."
+def _step_cells(row: Mapping[str, Any], cores: str) -> tuple[str, ...]:
+    ms = (f"{row[cores]['step_milliseconds'][kind]:,.1f}" for kind in ("program", *PEERS))
+    return f"`{row['network']}`", *ms, f"{row[cores]['ratio_faster_peer']:.2f}"

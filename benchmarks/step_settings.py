@@ -2,16 +2,20 @@
 
 from collections.abc import Mapping
 from functools import partial
+from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import numpy as np
 
+from benchmarks.step_figures import milliseconds, ratio
+from benchmarks.step_program import program_in, weights_in
 from benchmarks.step_turns import alternately, timed
 from edgetrain.contracts import ClientSettings
 from edgetrain.contracts.privacy.examples import ExamplePrivacy
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.engines import engine_of
 from edgetrain.runtime.steps import Correction
 
+ROUNDS: Final = 25
 STEPS: Final = 60
 BATCH: Final = 10
 SGD: Final = ClientSettings(steps=STEPS, batch_size=BATCH, optimizer="sgd", learning_rate=0.01)
@@ -20,34 +24,42 @@ PRIVACY: Final = ExamplePrivacy(clip_norm=1.0, noise_multiplier=1.0, sampling_ra
 
 
 class Variant(NamedTuple):
-    """Changes to `SGD`, the aim as a multiple of its time, and whether a strategy adds a constant to each gradient."""
+    """Changes to `SGD`, and whether a strategy adds a constant to each gradient."""
 
     changes: Mapping[str, Any]
-    aim: float | None
     is_corrected: bool = False
 
 
 VARIANTS: Final = {
-    BASELINE: Variant({}, None),
-    "momentum": Variant({"momentum": 0.9}, 1.4),
-    "Adam": Variant({"optimizer": "adam", "learning_rate": 0.001}, 1.4),
-    "FedProx": Variant({"proximal_mu": 0.01}, 1.4),
-    "clip_norm": Variant({"clip_norm": 0.1}, 1.4),  # so small that every step is clipped
-    "correction": Variant({}, 1.4, is_corrected=True),
-    "DP-SGD": Variant({"example_privacy": PRIVACY}, 3.0),
+    BASELINE: Variant({}),
+    "momentum": Variant({"momentum": 0.9}),
+    "Adam": Variant({"optimizer": "adam", "learning_rate": 0.001}),
+    "FedProx": Variant({"proximal_mu": 0.01}),
+    "clip_norm": Variant({"clip_norm": 0.1}),  # so small that every step is clipped
+    "correction": Variant({}, is_corrected=True),
+    "DP-SGD": Variant({"example_privacy": PRIVACY}),
 }
 
 
-def compare_settings(program: TrainingProgram, base: Mapping[str, Any], rounds: int) -> dict[str, Any]:
-    """Measure all variants alternately, on as many examples of noise as the steps need."""
-    rng = np.random.default_rng(0)
+def compare_settings(folder: Path) -> list[dict[str, Any]]:
+    """Measure all variants alternately with the program in `folder`, on as many examples of noise as the steps need."""
+    program, base, rng = program_in(folder), weights_in(folder), np.random.default_rng(0)
     x = rng.random((STEPS * BATCH, *program.spec.x.shape), np.float32)
     y = {"y": rng.integers(0, len(program.spec.labels), len(x)).astype(np.int32)}
-    constant = {name: rng.normal(0, 1e-3, array.shape).astype(np.float32) for name, array in base.items()}
+    constant = {name: np.asarray(rng.normal(0, 1e-3, array.shape), np.float32) for name, array in base.items()}
     turns = {}
     for name, variant in VARIANTS.items():
         settings, correction = SGD.changed(variant.changes), Correction(constant) if variant.is_corrected else None
         train = partial(program.train, base, x, y, settings, rng, deadline=None, correction=correction)
         train()  # not measured: allocates memory
         turns[name] = partial(timed, train)
-    return alternately(turns, rounds)
+    cpu, engine = alternately(turns, ROUNDS)["cpu_seconds"], engine_of(program.spec)
+    return [
+        {
+            "setting": name,
+            "cpu_milliseconds": milliseconds(cpu[name]),
+            "ratio": ratio(cpu, name, BASELINE),
+            "engine": engine,
+        }
+        for name in VARIANTS
+    ]

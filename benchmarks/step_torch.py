@@ -1,21 +1,13 @@
-"""PyTorch's client for `benchmarks.step`. It runs in the peer's environment, and trains whenever `benchmarks.step_turns` asks.
+"""PyTorch's worker for `benchmarks.step`. It runs in the peer's environment: `python -m benchmarks.step_torch THREADS`."""
 
-    python -m benchmarks.step_torch NETWORK EXAMPLES.npz BATCH RATE
-
-Its first line of output has the number of trainable parameters and the memory formats. Then each line of input names a format, and the
-reply has the elapsed seconds and the processor seconds of one pass over the examples. All output is JSON.
-"""
-
-import gc
-import json
 import sys
-import time
 from typing import Any, Final
 
 import numpy as np
 import torch
 from torch import nn
 
+from benchmarks.step_turns import BATCH, RATE, Loaded, Work, serve
 from benchmarks.step_twins import TWINS
 
 FORMATS: Final = {"contiguous": torch.contiguous_format, "channels_last": torch.channels_last}
@@ -24,13 +16,13 @@ FORMATS: Final = {"contiguous": torch.contiguous_format, "channels_last": torch.
 class TorchClient:
     """A twin in eager mode, with its examples in one memory format."""
 
-    def __init__(self, network: str, memory_format: Any, examples: Any, batch: int, rate: float) -> None:
+    def __init__(self, network: str, memory_format: Any, examples: Any) -> None:
         torch.manual_seed(0)
         self._model = nn.Sequential(*TWINS[network]()).to(memory_format=memory_format)
         self._base = self._weights()
         learned = [parameter for parameter in self._model.parameters() if parameter.requires_grad]
-        self._optimizer = torch.optim.SGD(learned, rate, foreach=True)
-        self._format, self._batch = memory_format, batch
+        self._optimizer = torch.optim.SGD(learned, RATE, foreach=True)
+        self._format = memory_format
         self.parameters = sum(parameter.numel() for parameter in learned)
         self.has_images = isinstance(next(self._with_weights()), nn.Conv2d)
         x, self._y = torch.from_numpy(examples["x"]), torch.from_numpy(examples["y"]).long()
@@ -41,7 +33,7 @@ class TorchClient:
     def train(self) -> dict[str, Any]:
         """Load the initial weights, train on the examples once, in batches, and return the new weights."""
         self._model.load_state_dict(self._base)
-        for rows in torch.randperm(len(self._x)).split(self._batch):
+        for rows in torch.randperm(len(self._x)).split(BATCH):
             self._optimizer.zero_grad()
             x = self._x[rows].contiguous(memory_format=self._format)
             loss = nn.functional.cross_entropy(self._model(x), self._y[rows])
@@ -57,22 +49,24 @@ class TorchClient:
         return (layer for layer in self._model.modules() if hasattr(layer, "weight"))
 
 
-def main() -> None:
-    """Build the clients, and measure them until the input ends."""
-    network, file, batch, rate = sys.argv[1:]
-    torch.set_num_threads(1)
-    torch.set_num_interop_threads(1)
-    examples, clients = np.load(file), {}
+def load(work: Work) -> Loaded:
+    """Return a client for each memory format that the network has."""
+    examples, clients = np.load(work.examples), {}
     for name, memory_format in FORMATS.items():
-        client = clients[name] = TorchClient(network, memory_format, examples, int(batch), float(rate))
+        client = TorchClient(work.name, memory_format, examples)
+        client.train()
+        clients[name] = client.train
         if not client.has_images:
             break
-    print(json.dumps({"parameters": client.parameters, "formats": list(clients)}), flush=True)
-    gc.disable()
-    for line in sys.stdin:
-        started, used = time.perf_counter(), time.process_time()
-        clients[line.strip()].train()
-        print(json.dumps([time.perf_counter() - started, time.process_time() - used]), flush=True)
+    return Loaded(clients, {"trainable": client.parameters})
+
+
+def main() -> None:
+    """Serve with the given number of threads."""
+    torch.set_flush_denormal(True)  # as TensorFlow does: the gradients of long sequences are otherwise slow
+    torch.set_num_threads(int(sys.argv[1]))
+    torch.set_num_interop_threads(1)
+    serve(load)
 
 
 if __name__ == "__main__":

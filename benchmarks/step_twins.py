@@ -98,11 +98,24 @@ def leaf(first: int, second: int, units: int) -> list[Layer]:
     return [*stack, nn.Flatten(), nn.Linear(49 * second, units), relu(), nn.Linear(units, 62)]
 
 
+def last_of_lstm(inputs: int, units: int, depth: int) -> list[Layer]:
+    cells = nn.LSTM(inputs, units, num_layers=depth, batch_first=True)
+    for layer in range(depth):  # Keras has only one bias
+        getattr(cells, f"bias_hh_l{layer}").requires_grad_(False)
+    return [cells, Apply(lambda results: results[0][:, -1])]
+
+
 def lstm() -> list[Layer]:
-    cells = nn.LSTM(8, 256, num_layers=2, batch_first=True)
-    for second_bias in (cells.bias_hh_l0, cells.bias_hh_l1):  # Keras has only one
-        second_bias.requires_grad_(False)
-    return [nn.Embedding(80, 8), cells, Apply(lambda results: results[0][:, -1]), nn.Linear(256, 80)]
+    return [nn.Embedding(80, 8), *last_of_lstm(8, 256, 2), nn.Linear(256, 80)]
+
+
+def long_lstm() -> list[Layer]:
+    return [*last_of_lstm(9, 64, 1), nn.Linear(64, 6)]
+
+
+def gru() -> list[Layer]:
+    cells = nn.GRU(9, 40, num_layers=2, batch_first=True, bidirectional=True)
+    return [cells, Apply(lambda results: torch.cat(tuple(results[1][-2:]), 1)), nn.Linear(80, 6)]
 
 
 def dropout_cnn() -> list[Layer]:
@@ -233,7 +246,6 @@ TWINS: Final[dict[str, Callable[[], list[Layer]]]] = {
     "118k": partial(leaf, 16, 32, 64),
     "1.7M": partial(leaf, 32, 64, 512),
     "6.6M": partial(leaf, 32, 64, 2048),
-    "lstm": lstm,
     "dropout_cnn": dropout_cnn,
     "resnet8": resnet8,
     "keywords": keywords,
@@ -247,4 +259,7 @@ TWINS: Final[dict[str, Callable[[], list[Layer]]]] = {
     "xception": xception,
     "text_transformer": text_transformer,
     "vit": vit,
+    "gru": gru,
+    "long_lstm": long_lstm,
+    "lstm": lstm,
 }

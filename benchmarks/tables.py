@@ -27,25 +27,68 @@ def markdown(head: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 class Table:
-    """A table that is filled row by row, and whose name is that of its markers in the page."""
+    """A table that is filled row by row, and whose name is that of its markers in the page.
 
-    def __init__(self, name: str, *head: str) -> None:
-        self._name, self._head, self._rows = name, head, list[Sequence[str]]()
+    With `order`, which has the first cells of its rows, each row can be measured separately: the page keeps the others.
+    """
+
+    def __init__(self, name: str, *head: str, order: Sequence[str] = ()) -> None:
+        self._name, self._head, self._order, self._rows = name, head, order, list[Sequence[str]]()
+
+    def __str__(self) -> str:
+        return markdown(self._head, self._rows)
 
     def add_row(self, *cells: str) -> None:
         """Add a row. Missing cells at its end are empty."""
         self._rows.append([*cells, *[""] * (len(self._head) - len(cells))])
 
     def show(self, page: Path | None) -> None:
-        """See `show`."""
-        show(markdown(self._head, self._rows), self._name, page)
+        """Print the table, and `write` it if there is a page."""
+        print(self, end="\n\n")
+        if page is not None:
+            self.write(page)
+
+    def write(self, page: Path) -> None:
+        """Put the table into the page with the date, the commit and the machine of its rows."""
+        if not self._order:
+            _put(str(self), self._name, page)
+            return
+        now = circumstances()
+        known = self._standing(page) | {row[0]: (row, now) for row in self._rows}
+        names = [name for name in dict.fromkeys((*self._order, *known)) if name in known]
+        groups: dict[str, list[str]] = {}
+        for name in names:
+            groups.setdefault(known[name][1], []).append(name)
+        most = max(groups, key=lambda when: len(groups[when]))
+        notes = [f" For {', '.join(group)}: {when}." for when, group in groups.items() if when != most]
+        table = markdown(self._head, (known[name][0] for name in names))
+        pages.put(page, f"{table}\n\nMeasured {most}.{''.join(notes)}", self._name)
+
+    def _standing(self, page: Path) -> dict[str, tuple[Sequence[str], str]]:
+        """Return the page's rows by name, each with its circumstances; none if the page's table has other columns."""
+        lines = pages.standing(page, self._name).splitlines()
+        table = _cells(lines)
+        if not table or tuple(table[0]) != self._head:
+            return {}
+        most, *notes = lines[-1].removeprefix("Measured ").removesuffix(".").split(". For ")
+        others = {name: when for names, when in (note.split(": ") for note in notes) for name in names.split(", ")}
+        return {row[0]: (row, others.get(row[0], most)) for row in table[2:]}
 
 
 def show(table: str, name: str, page: Path | None) -> None:
     """Print a table, and put it into the page with the date, the commit and the machine."""
     print(table, end="\n\n")
     if page is not None:
-        pages.put(page, f"{table.strip()}\n\nMeasured {circumstances()}.", name)
+        _put(table, name, page)
+
+
+def _put(table: str, name: str, page: Path) -> None:
+    pages.put(page, f"{table.strip()}\n\nMeasured {circumstances()}.", name)
+
+
+def _cells(lines: Iterable[str]) -> list[list[str]]:
+    """Return the cells of those lines that belong to a table."""
+    return [[cell.strip() for cell in line.strip()[1:-1].split("|")] for line in lines if line.startswith("|")]
 
 
 def circumstances() -> str:
@@ -71,7 +114,7 @@ class Cells:
     def put_into(self, page: Path, name: str) -> None:
         """Write these cells and notes into the page's table, and keep its others."""
         lines = pages.standing(page, name).splitlines()
-        table = [[cell.strip() for cell in line.strip()[1:-1].split("|")] for line in lines if line.startswith("|")]
+        table = _cells(lines)
         rows = {row[0]: dict(zip(table[0][1:], row[1:], strict=True)) for row in table[2:]}
         for row, cells in self.rows.items():
             rows[row] = rows.get(row, {}) | cells

@@ -22,6 +22,21 @@ def test_a_table_replaces_its_predecessor_and_nothing_else(tmp_path, monkeypatch
         Table("other", "way").show(page)
 
 
+def test_rows_in_a_known_order_are_measured_separately(tmp_path, monkeypatch):
+    page = tmp_path / "page.md"
+    page.write_text("<!-- t:begin -->\n| other | columns |\n| --- | --- |\n| a | 0 |\n<!-- t:end -->")
+    for day, names in (("Monday", ["d", "b", "1.7M", "e"]), ("Tuesday", ["1.7M", "new"]), ("Friday", ["a"])):
+        monkeypatch.setattr("benchmarks.tables.circumstances", lambda day=day: f"on {day}, load 0.1")
+        table = Table("t", "name", "day", order=["a", "b", "1.7M", "d", "e"])
+        for name in names:
+            table.add_row(name, day[0])
+        table.write(page)
+    assert page.read_text().splitlines()[4:-2] == [
+        *("| a | F |", "| b | M |", "| 1.7M | T |", "| d | M |", "| e | M |", "| new | T |", ""),
+        "Measured on Monday, load 0.1. For a: on Friday, load 0.1. For 1.7M, new: on Tuesday, load 0.1.",
+    ]
+
+
 def test_cells_replace_only_themselves_and_their_notes(tmp_path):
     page = tmp_path / "page.md"
     page.write_text("<!-- ap:begin -->\n<!-- ap:end -->")
