@@ -3,7 +3,7 @@
 Importing this module imports TensorFlow.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import pairwise
 from typing import Any, Final
@@ -27,6 +27,8 @@ JOINED: Final = ("multilabel", "regression")
 PLAIN: Final = {"Identity", "Reshape", "Squeeze", "ExpandDims", "Transpose"}
 #: Operators that concatenate or stack tensors, and which of their inputs these are.
 JOINING: Final = {"ConcatV2": slice(-1), "Pack": slice(None)}
+#: Last layers that are traced without the rest of their model: they take one tensor, and no mask.
+ENDS: Final = (layers.Dense, layers.Activation, layers.Conv1D, layers.Conv2D)
 #: Attribute of a layer with the activation that `with_logits` removed.
 REMOVED: Final = "removed_activation"
 
@@ -144,18 +146,29 @@ def _ends_in_shares(model: Any) -> list[str]:
 
 def last_operators(model: Any) -> list[str]:
     """Return TensorFlow's names of the last operators that change numbers: one, or one for each output."""
-    inputs = [
-        TensorSpec(name=f"x{at}", shape=(1, *(extent or 1 for extent in tensor.shape[1:])))
-        for at, tensor in enumerate(model.inputs)
-    ]
+    last, call = source_of(model.outputs[0])
+    if len(model.outputs) == 1 and type(last) in ENDS:
+        kinds = _last_operators_of(last, call.input_tensors)
+        if "Placeholder" not in kinds:
+            return kinds
 
-    def outputs(*tensors: Any) -> list[Any]:
+    def outputs(*tensors: Any) -> Any:
         given = (
             tensors[0] if len(tensors) == 1 and not _is_nested(model) else tree.pack_sequence_as(model.input, tensors)
         )
-        return list(tree.flatten(model(given, training=False)))
+        return model(given, training=False)
 
-    kinds, ends = [], [output.op for output in reversed(Traced.of(outputs, inputs).outputs)]
+    return _last_operators_of(outputs, model.inputs)
+
+
+def _last_operators_of(function: Callable[..., Any], arguments: Sequence[Any]) -> list[str]:
+    """Return `last_operators` for a function of Keras's symbolic tensors."""
+    inputs = [
+        TensorSpec(name=f"x{at}", shape=(1, *(extent or 1 for extent in tensor.shape[1:])))
+        for at, tensor in enumerate(arguments)
+    ]
+    traced = Traced.of(lambda *tensors: list(tree.flatten(function(*tensors))), inputs)
+    kinds, ends = [], [output.op for output in reversed(traced.outputs)]
     while ends:
         last = ends.pop()
         if last.type in JOINING:

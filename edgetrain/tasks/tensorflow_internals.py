@@ -1,7 +1,9 @@
 """The only module that uses private names of TensorFlow: those that `import tensorflow` does not offer."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Final
+from unittest.mock import patch
 
 from edgetrain.support.installation import OF_TASKS, check_versions
 
@@ -15,7 +17,9 @@ from tensorflow.lite.python.convert_phase import ConverterError
 from tensorflow.lite.python.util import get_model_hash, populate_conversion_metadata
 from tensorflow.lite.tools import flatbuffer_utils
 from tensorflow.python.framework.convert_to_constants import convert_variables_to_constants_v2
+from tensorflow.python.framework.func_graph import func_graph_from_py_func
 from tensorflow.python.ops import gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2
+from tensorflow.python.util import tf_stack
 
 __all__ = [
     "RANDOM_MODULES",
@@ -26,10 +30,33 @@ __all__ = [
     "convert_graphdef",
     "convert_saved_model",
     "convert_variables_to_constants_v2",
+    "traced_graph",
+    "without_call_stacks",
 ]
 
 #: The modules with the functions through which TensorFlow creates all random operators.
 RANDOM_MODULES: Final = (gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2)
+
+
+def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
+    """Return the graph of a function of tensors, which is to be read or converted, and never run.
+
+    `tf.function` makes the same operators, but takes a third longer: it orders those with side effects, and compiles the graph.
+    """
+
+    def marked(*tensors: Any) -> Any:
+        return tf.nest.map_structure(lambda value: tf.identity(tf.convert_to_tensor(value)), function(*tensors))
+
+    with without_call_stacks():
+        return func_graph_from_py_func("traced", marked, None, None, tuple(arguments), add_control_dependencies=False)
+
+
+@contextmanager
+def without_call_stacks() -> Iterator[None]:
+    """Give all new operators the same call stack. Recording each one's own takes a sixth of a trace, and only debuggers read it."""
+    stack = tf_stack.extract_stack()
+    with patch.object(tf_stack, "extract_stack", lambda *_, **__: stack):
+        yield
 
 
 def add_operation(

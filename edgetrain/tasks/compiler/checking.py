@@ -195,4 +195,5 @@ class _Constant:
 
 
 def _norm(values: Array) -> float:
-    return float(np.linalg.norm(np.ravel(values).astype(np.float64)))
+    flat = np.ravel(values)
+    return float(np.sqrt(np.einsum("i,i", flat, flat, dtype=np.float64)))  # BLAS would leave its threads spinning

@@ -13,10 +13,19 @@ from typing import Any, Final
 import tensorflow as tf
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.tasks.tensorflow_internals import SavedModel, as_converter_writes, convert_graphdef, convert_saved_model
+from edgetrain.tasks.tensorflow_internals import (
+    SavedModel,
+    as_converter_writes,
+    convert_graphdef,
+    convert_saved_model,
+    traced_graph,
+    without_call_stacks,
+)
 
 Tensor = Any
 TAG: Final = "serve"
+#: The attribute with the names of operators that must be on the same device, which means nothing to LiteRT.
+COLOCATED: Final = "_class"
 #: The settings of `TFLiteConverter`.
 SETTINGS: Final[Mapping[str, Any]] = {
     "target_ops": [tf.lite.OpsSet.TFLITE_BUILTINS],
@@ -26,21 +35,23 @@ SETTINGS: Final[Mapping[str, Any]] = {
 
 @dataclass(frozen=True)
 class Signature:
-    """Arguments and results by name: tensors in the graph of the traced `function`."""
+    """A function of tensors that returns tensors by name. With `results`, the signature has only these.
 
-    function: Any
-    inputs: Mapping[str, Tensor]
-    outputs: Mapping[str, Tensor]
+    Signatures that have the same function share its trace.
+    """
 
+    function: Callable[..., Mapping[str, Tensor]]
+    arguments: Sequence[TensorSpec]
+    results: Sequence[str] | None = None
 
-def traced(function: Callable[..., Mapping[str, Tensor]], arguments: Sequence[TensorSpec]) -> Signature:
-    """Trace a function of tensors."""
-    wanted = [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in arguments]
-    concrete = tf.function(
-        function, input_signature=wanted, autograph=False
-    ).get_concrete_function()  # no graph depends on data
-    inputs = dict(zip((argument.name for argument in arguments), concrete.inputs, strict=False))
-    return Signature(concrete, inputs, concrete.graph.structured_outputs)
+    @property
+    def specs(self) -> list[Any]:
+        """Return the arguments as TensorFlow describes them."""
+        return [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in self.arguments]
+
+    def chosen(self, values: Mapping[str, Tensor]) -> Mapping[str, Tensor]:
+        """Return the signature's results among those of its function."""
+        return values if self.results is None else {name: values[name] for name in self.results}
 
 
 def program_of(signatures: Mapping[str, Signature]) -> bytes:
@@ -49,17 +60,23 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
     Raises:
         ConverterError: LiteRT lacks an operator.
     """
-    graph, tensors = _joined([signature.function for signature in signatures.values()])
+    distinct = {signature.function: signature.specs for signature in signatures.values()}
+    graphs = {function: traced_graph(function, specs) for function, specs in distinct.items()}
+    prefixes = {function: f"part{number}/" for number, function in enumerate(graphs)}
     saved = SavedModel(saved_model_schema_version=1)
-    part = saved.meta_graphs.add(graph_def=graph.as_graph_def())
+    part = saved.meta_graphs.add()
     part.meta_info_def.tags.append(TAG)
+    for function, graph in graphs.items():
+        _append(part.graph_def, graph, prefixes[function])
     for name, signature in signatures.items():
-        described = part.signature_def[name]
-        for tensors_by_name, into in ((signature.inputs, described.inputs), (signature.outputs, described.outputs)):
-            for key, tensor in tensors_by_name.items():
-                own = tensors[id(tensor)]
-                into[key].name, into[key].dtype = own.name, own.dtype.as_datatype_enum
-                into[key].tensor_shape.CopyFrom(own.shape.as_proto())
+        described, graph = part.signature_def[name], graphs[signature.function]
+        inputs = dict(zip((argument.name for argument in signature.arguments), graph.inputs, strict=False))
+        outputs = signature.chosen(graph.structured_outputs)
+        for tensors, into in ((inputs, described.inputs), (outputs, described.outputs)):
+            for key, tensor in tensors.items():
+                into[key].name = prefixes[signature.function] + tensor.name
+                into[key].dtype = tensor.dtype.as_datatype_enum
+                into[key].tensor_shape.CopyFrom(tensor.shape.as_proto())
     with tempfile.TemporaryDirectory() as folder:
         (Path(folder) / "saved_model.pb").write_bytes(saved.SerializeToString(deterministic=True))
         return _compiled(folder, signatures)
@@ -71,10 +88,19 @@ def stored_program_of(signatures: Mapping[str, Signature]) -> bytes:
     Raises:
         ConverterError: LiteRT lacks an operator.
     """
-    with tempfile.TemporaryDirectory() as folder:
-        functions = {name: signature.function for name, signature in signatures.items()}
+    with tempfile.TemporaryDirectory() as folder, without_call_stacks():
+        functions = {name: _concrete(signature) for name, signature in signatures.items()}
         tf.saved_model.save(tf.Module(), folder, signatures=functions)
         return as_converter_writes(_compiled(folder, signatures))
+
+
+def _concrete(signature: Signature) -> Any:
+    """Trace a signature for a SavedModel. No graph depends on data, so AutoGraph is not needed."""
+
+    def results(*arguments: Tensor) -> Mapping[str, Tensor]:
+        return signature.chosen(signature.function(*arguments))
+
+    return tf.function(results, input_signature=signature.specs, autograph=False).get_concrete_function()
 
 
 def _compiled(folder: str, names: Iterable[str]) -> bytes:
@@ -109,19 +135,26 @@ def stored_frozen_program_of(definition: Any, inputs: Sequence[str], outputs: Se
     return program
 
 
-def _joined(functions: Sequence[Any]) -> tuple[Any, dict[int, Tensor]]:
-    """Return one graph with those of all functions, and the tensors in it for their inputs and outputs, by the original tensors'
-    identities.
-    """
-    graph, tensors = tf.Graph(), dict[int, Tensor]()
-    with graph.as_default():
-        for number, function in enumerate({id(function): function for function in functions}.values()):
-            outside = zip(function.inputs[-len(function.captured_inputs) :], function.captured_inputs, strict=False)
-            values = {inside.name: tf.constant(value.numpy()) for inside, value in outside}
-            ends = [*function.inputs, *function.outputs]
-            names = [tensor.name for tensor in ends]
-            copies = tf.import_graph_def(
-                function.graph.as_graph_def(), input_map=values, return_elements=names, name=f"part{number}"
-            )
-            tensors |= {id(tensor): copy for tensor, copy in zip(ends, copies, strict=True)}
-    return graph, tensors
+def _append(whole: Any, graph: Any, prefix: str) -> None:
+    """Add a graph's operators to a GraphDef, with a prefix to their names. Values from outside the graph become constants."""
+    own, renamed = graph.as_graph_def(), dict[str, str]()
+    constants = sum("/" not in node.name for node in whole.node)
+    for number, (value, placeholder) in enumerate(graph.captures, constants):
+        node = whole.node.add(name=f"Const_{number}" if number else "Const", op="Const")
+        node.attr["dtype"].type = value.dtype.as_datatype_enum
+        node.attr["value"].tensor.CopyFrom(tf.make_tensor_proto(value.numpy()))
+        renamed[placeholder.op.name] = node.name
+    for node in own.node:
+        node.name = prefix + node.name
+        node.input[:] = [renamed.get(name) or _prefixed(name, prefix) for name in node.input]
+        if COLOCATED in node.attr:
+            del node.attr[COLOCATED]
+    whole.node.extend(own.node)
+    known = {function.signature.name for function in whole.library.function}
+    whole.library.function.extend(one for one in own.library.function if one.signature.name not in known)
+    whole.versions.CopyFrom(own.versions)
+
+
+def _prefixed(source: str, prefix: str) -> str:
+    """Return an operator's input with a prefix. One that is only waited for begins with `^`."""
+    return f"^{prefix}{source[1:]}" if source.startswith("^") else prefix + source

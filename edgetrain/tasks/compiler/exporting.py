@@ -1,8 +1,6 @@
 """Convert a Keras model into the bytes of a training program. Importing this module imports TensorFlow."""
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
-from functools import partial
 from typing import Any
 
 import keras
@@ -12,7 +10,7 @@ from edgetrain.contracts import TaskSpec, TensorSpec
 from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.runtime import signatures
 from edgetrain.runtime.metrics.task_metrics import is_single_logit
-from edgetrain.tasks.compiler.converting import Signature, program_of, stored_program_of, traced
+from edgetrain.tasks.compiler.converting import Signature, program_of, stored_program_of
 from edgetrain.tasks.compiler.differentiating.learning import mean_of
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
@@ -86,12 +84,11 @@ def export_program(
         *([signatures.UNMASKED] if spec.masked else []),
     ]
     network = differentiated(model, spec)
-    is_fast = network is None
-    traced_signatures = signatures_of(model, spec, wanted, apart=is_fast, network=network)
+    by_name = signatures_of(model, spec, wanted, network=network)
     if front is not None and not only:
-        traced_signatures[signatures.INFER_FEATURES] = _features(front, spec)
+        by_name[signatures.INFER_FEATURES] = _features(front, spec)
     try:
-        program = (stored_program_of if is_fast else program_of)(traced_signatures)
+        program = (stored_program_of if network is None else program_of)(by_name)
     except ConverterError as error:
         raise lacking(model, str(error)) from error
     return halved(program) if spec.constants else program
@@ -158,9 +155,9 @@ def with_layers_of(model: Any, spec: TaskSpec) -> TaskSpec:
 
 
 def signatures_of(
-    model: Any, spec: TaskSpec, wanted: Sequence[str], *, apart: bool = False, network: Differentiated | None = None
+    model: Any, spec: TaskSpec, wanted: Sequence[str], *, network: Differentiated | None = None
 ) -> dict[str, Signature]:
-    """Trace a program's signatures. `gradients` and `train` share one traced step unless `apart` is true.
+    """Return a program's signatures by name.
 
     `network` is the result of `differentiated`. Without it, every layer needs a fast form.
     """
@@ -185,32 +182,23 @@ def signatures_of(
     def infer(x: Tensor, *weights: Tensor) -> dict[str, Tensor]:
         return {signatures.LOGITS: computed().forward(x, weights)}
 
-    def end(results: Sequence[str], *arguments: Tensor) -> dict[str, Tensor]:
-        values = step(*arguments)
-        return {result: values[result] for result in results}
-
-    traced_by_name = dict[str, Signature]()
-    ends = {signatures.GRADIENTS: signatures.gradient, signatures.TRAIN: signatures.weight}
-    whole = None if apart or not ends.keys() & set(wanted) else traced(step, inputs)
-    for name in ends.keys() & set(wanted):
-        results = [*(ends[name](i) for i in range(len(spec.weights))), signatures.LOSS]
-        if whole is None:
-            traced_by_name[name] = traced(partial(end, results), inputs)
-        else:
-            traced_by_name[name] = replace(whole, outputs={result: whole.outputs[result] for result in results})
+    by_name = {
+        name: Signature(step, inputs, [*map(result, range(len(spec.weights))), signatures.LOSS])
+        for name, result in ((signatures.GRADIENTS, signatures.gradient), (signatures.TRAIN, signatures.weight))
+    }
     if signatures.INFER in wanted:
-        traced_by_name[signatures.INFER] = traced(infer, signatures.infer_inputs(spec, spec.program_batch))
+        by_name[signatures.INFER] = Signature(infer, signatures.infer_inputs(spec, spec.program_batch))
     if signatures.MEASURE in wanted:
-        traced_by_name[signatures.MEASURE] = _measure(model, spec)
+        by_name[signatures.MEASURE] = _measure(model, spec)
     if signatures.PROJECT in wanted:
-        traced_by_name[signatures.PROJECT] = _project(model, spec)
+        by_name[signatures.PROJECT] = _project(model, spec)
     if network is not None and signatures.UNMASKED in wanted:
-        traced_by_name[signatures.UNMASKED] = traced(lambda x: {signatures.COUNTED: network.counted(x)}, inputs[:1])
-    return {name: traced_by_name[name] for name in wanted}
+        by_name[signatures.UNMASKED] = Signature(lambda x: {signatures.COUNTED: network.counted(x)}, inputs[:1])
+    return {name: by_name[name] for name in wanted}
 
 
 def _features(front: Any, spec: TaskSpec) -> Signature:
-    """Trace a model's frozen layers. Their weights are constants, for which LiteRT has its fastest operators."""
+    """Return the signature of a model's frozen layers. Their weights are constants, for which LiteRT has its fastest operators."""
     trained, others = (
         [variable.numpy() for variable in part] for part in (front.trainable_variables, front.non_trainable_variables)
     )
@@ -219,11 +207,11 @@ def _features(front: Any, spec: TaskSpec) -> Signature:
         answer, _ = front.stateless_call([*map(tf.constant, trained)], [*map(tf.constant, others)], x, training=False)
         return {signatures.FEATURES: answer}
 
-    return traced(features, signatures.features_inputs(spec, spec.program_batch))
+    return Signature(features, signatures.features_inputs(spec, spec.program_batch))
 
 
 def _measure(model: Any, spec: TaskSpec) -> Signature:
-    """Trace the task's own metrics."""
+    """Return the signature of the task's own metrics."""
     batch, (y,) = spec.program_batch, spec.y
     arguments = [
         signatures.batched(y, y.name, batch),
@@ -236,11 +224,11 @@ def _measure(model: Any, spec: TaskSpec) -> Signature:
         means = (mean_of(model.own_metrics[name], labels, answers, mask, *factors) for name in spec.own_metrics)
         return {signatures.metric(i): mean for i, mean in enumerate(means)}
 
-    return traced(measure, arguments)
+    return Signature(measure, arguments)
 
 
 def _project(model: Any, spec: TaskSpec) -> Signature:
-    """Trace the constraints of weights."""
+    """Return the signature that applies the constraints of weights."""
     constraints = [variable.constraint for variable in program_variables(model).values() if variable.constraint]
     arguments = signatures.constrained_tensors(spec)
 
@@ -248,4 +236,4 @@ def _project(model: Any, spec: TaskSpec) -> Signature:
         bounded = (constraint(weight) for constraint, weight in zip(constraints, weights, strict=True))
         return {argument.name: weight for argument, weight in zip(arguments, bounded, strict=True)}
 
-    return traced(project, arguments)
+    return Signature(project, arguments)

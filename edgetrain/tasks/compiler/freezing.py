@@ -21,7 +21,7 @@ from edgetrain.tasks.compiler.losses import ENDINGS, keras_loss_of
 from edgetrain.tasks.compiler.lowering.rows import INPUT as MODEL_INPUT
 from edgetrain.tasks.compiler.lowering.rows import rows_of
 from edgetrain.tasks.compiler.variables import program_weights
-from edgetrain.tasks.tensorflow_internals import convert_variables_to_constants_v2
+from edgetrain.tasks.tensorflow_internals import convert_variables_to_constants_v2, without_call_stacks
 
 Tensor = Any
 #: The input of both files, one example; for a detector a picture in the format of `detector.json`.
@@ -87,7 +87,8 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
         return [tf.identity(value, name) for name, value in outputs(answered).items()]
 
     wanted = tf.TensorSpec([1, *spec.x.shape], tf.float32, name=INPUT)
-    concrete = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function()
+    with without_call_stacks():
+        concrete = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function()
     names = list(outputs(tf.zeros([1, *model.output_shape[1:]])))
     if concrete.captured_inputs:  # Keras's variables: the model has a fast form
         definition = convert_variables_to_constants_v2(concrete).graph.as_graph_def()

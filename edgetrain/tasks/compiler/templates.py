@@ -30,6 +30,8 @@ SEED: Final = 13
 DATA_FIELD: Final = 4
 #: Axes of a matrix.
 MATRIX: Final = 2
+#: Numbers of a block that are compared before all others are.
+GLANCE: Final = 1024
 
 
 @dataclass(frozen=True)
@@ -124,9 +126,19 @@ def _place(name: str, weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.
 def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np.uint8]]) -> dict[int, tuple[int, ...]]:
     """Return the offsets of blocks that contain a weight, with the order of its axes there."""
     places: dict[int, tuple[int, ...]] = {}
+    first = weight.flat[:1].tobytes()  # no order of axes moves it
+    alike = {
+        begin: block.view(np.uint32)
+        for begin, block in blocks.items()
+        if len(block) == weight.nbytes and block[: len(first)].tobytes() == first
+    }
     for axes in permutations(range(weight.ndim)):
-        body = np.ascontiguousarray(weight.transpose(axes)).reshape(-1).view(np.uint8)
-        places |= {begin: axes for begin, block in blocks.items() if np.array_equal(block, body)}
+        turned = weight.transpose(axes).view(np.uint32)
+        for begin, block in alike.items():
+            if np.array_equal(block[:GLANCE], turned.flat[:GLANCE]) and np.array_equal(
+                block.reshape(turned.shape), turned
+            ):
+                places[begin] = axes
     return places
 
 

@@ -5,7 +5,7 @@ import pytest
 from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain.contracts import TensorSpec
-from edgetrain.tasks.compiler.converting import program_of, traced
+from edgetrain.tasks.compiler.converting import Signature, program_of
 from edgetrain.tasks.compiler.half_precision import halved
 
 X = np.random.default_rng(0).standard_normal((1, 5, 5, 32)).astype(np.float32)
@@ -15,7 +15,7 @@ KERNEL = np.random.default_rng(1).standard_normal((3, 3, 32, 32)).astype(np.floa
 def file_of(kernel):
     import tensorflow as tf
 
-    signature = traced(lambda x: {"y": tf.nn.conv2d(x, kernel, 1, "SAME")}, [TensorSpec(name="x", shape=X.shape)])
+    signature = Signature(lambda x: {"y": tf.nn.conv2d(x, kernel, 1, "SAME")}, [TensorSpec(name="x", shape=X.shape)])
     return program_of({"first": signature})
 
 

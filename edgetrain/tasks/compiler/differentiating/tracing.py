@@ -9,6 +9,7 @@ import tensorflow as tf
 
 from edgetrain.contracts import TensorSpec
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, copied, operations_for
+from edgetrain.tasks.tensorflow_internals import traced_graph
 
 
 @dataclass(frozen=True, eq=False)
@@ -24,13 +25,9 @@ class Traced:
         """Trace a function of tensors."""
         wanted = [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in arguments]
         with functions_inside():
-            concrete = tf.function(function, input_signature=wanted, autograph=False).get_concrete_function()
-        placeholders = concrete.inputs[len(wanted) :]
-        constants = {
-            placeholder.op.name: outside
-            for placeholder, outside in zip(placeholders, concrete.captured_inputs, strict=True)
-        }
-        return cls(concrete.inputs[: len(wanted)], concrete.outputs, constants)
+            graph = traced_graph(function, wanted)
+        constants = {placeholder.op.name: outside for outside, placeholder in graph.captures}
+        return cls(graph.inputs[: len(wanted)], graph.outputs, constants)
 
     @property
     def operations(self) -> list[Operation]:
