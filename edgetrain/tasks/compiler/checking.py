@@ -59,8 +59,8 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
     factors = rng.uniform(0.2, 2, (len(x), *spec.steps)).astype(np.float32) if spec.weighted else None
     for count in sorted({len(x), min(FEW, max(1, len(x) - 1))}, reverse=True):
         with _blaming(reference, *_suspects(reference, *METHODS, is_short=count < len(x))):
-            likely = _likely(reference, spec, x[:count], labels[:count])
-            _check_step(engines, reference, weights, x[:count], likely, None if factors is None else factors[:count])
+            own = None if factors is None else factors[:count]
+            _check_step(engines, reference, weights, x[:count], labels[:count], own)
 
 
 def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float] | None = None) -> None:
@@ -98,8 +98,9 @@ def _check_step(
     labels: Array,
     factors: Array | None,
 ) -> None:
-    y = {engines[0].spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
-    wanted, nudge = reference.step(x, labels, factors), np.random.default_rng(SEED)
+    spec, nudge = engines[0].spec, np.random.default_rng(SEED)
+    labels, wanted = _likely_step(reference, spec, x, labels, factors)
+    y = {spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
     allowed = {name: LOST * _norm(weight) for name, weight in weights.items()}
     for engine in engines:
         outcome = engine.train_on(
@@ -124,17 +125,26 @@ def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudge
     return None
 
 
-def _likely(reference: Reference, spec: TaskSpec, x: Array, labels: Array) -> Array:
-    """Replace the labels that a model with probabilities as output takes for impossible by its predictions.
+def _likely_step(
+    reference: Reference, spec: TaskSpec, x: Array, labels: Array, factors: Array | None
+) -> tuple[Array, Step]:
+    """Return labels that the model can learn from, and Keras's step for them.
 
     Numbers that may be the probabilities of an output's classes are scaled to the sum 1.
     """
     if spec.kind == "regression" and reference.compiled is not None:
         parts = [np.asarray(part).reshape(len(x), -1) for part in reference.compiled.outputs.split(labels)]
-        return np.hstack([part / part.sum(1, keepdims=True) if part.shape[1] > 1 else part for part in parts])
+        labels = np.hstack([part / part.sum(1, keepdims=True) if part.shape[1] > 1 else part for part in parts])
+        return labels, reference.step(x, labels, factors)
+    step = reference.step(x, labels, factors)
     if reference.loss.ending is None:
-        return labels
-    chances = reference.predict(x, training=True)
+        return labels, step
+    likely = _likely(spec, labels, reference.predict(x, training=True) if step.answers is None else step.answers)
+    return likely, step if np.array_equal(likely, labels) else reference.step(x, likely, factors)
+
+
+def _likely(spec: TaskSpec, labels: Array, chances: Array) -> Array:
+    """Replace the labels that a model with probabilities as output takes for impossible by its predictions."""
     if chances.size == labels.size:
         chances = chances.reshape(labels.shape)
         return np.where(np.abs(labels - chances) > 1 - UNLIKELY, 1 - labels, labels)

@@ -40,9 +40,10 @@ TINY: Final = 1e-37
 
 @dataclass(frozen=True)
 class Step:
-    """A step of SGD with the learning rate 1: the loss without regularizers, if it is known, and by how much each weight fell."""
+    """A step of SGD with the learning rate 1: the loss without regularizers and the output, if known, and by how much each weight fell."""
 
     loss: float | None
+    answers: Array | None
     falls: dict[str, Array]
 
 
@@ -98,12 +99,13 @@ class Reference:
             if self.model.trainable_variables:
                 self.model.train_on_batch(parts_of(self.model, x), y, sample_weight)
             falls = {name: before[name] - variable.numpy() for name, variable in self._variables.items()}
-            return Step(losses[0] if losses else None, falls)
+            loss, answers = losses[0] if losses else (None, None)
+            return Step(loss, answers, falls)
 
     @contextmanager
-    def _compiled(self) -> Iterator[list[float]]:
-        """Compile the model for one eager step, yield the list that receives its losses, and undo everything afterwards."""
-        model, losses = self.model, list[float]()
+    def _compiled(self) -> Iterator[list[tuple[float, Array]]]:
+        """Compile the model for one eager step, yield the list that receives its losses and outputs, and undo everything afterwards."""
+        model, losses = self.model, list[tuple[float, Array]]()
         attributes = [(vars(one), dict(vars(one))) for one in layers_within(model) if isinstance(one, keras.Model)]
         values = [(variable, variable.numpy()) for variable in (*model.variables, *model.metrics_variables)]
         loss, loss_weights = compiled_with(model) if self.compiled is not None else (None, None)
@@ -130,17 +132,17 @@ class Reference:
 
 
 class _Recorded:
-    """Takes the place of a model's compiled loss, and appends its values to a list."""
+    """Takes the place of a model's compiled loss, and appends its values to a list, with the model's output."""
 
     metrics = variables = ()
     built = True
 
-    def __init__(self, loss: Any, values: list[float]) -> None:
+    def __init__(self, loss: Any, values: list[tuple[float, Array]]) -> None:
         self._loss, self._values = loss, values
 
-    def __call__(self, *arguments: Any) -> Tensor:
-        value = self._loss(*arguments)
-        self._values.append(float(value))
+    def __call__(self, labels: Any, answers: Any, *weights: Any) -> Tensor:
+        value = self._loss(labels, answers, *weights)
+        self._values.append((float(value), np.asarray(_joined(answers))))
         return value
 
 
