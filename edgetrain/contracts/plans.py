@@ -1,12 +1,21 @@
-"""The plan of a model: the steps that the engine in C computes (`edgetrain.runtime.native`)."""
+"""The plan of a model: the steps that the engine in C computes (`edgetrain.runtime.native`).
 
-from typing import Annotated, Any, Final, Literal
+Earlier clients refuse a `task.json` whose `plan` has an operator, an activation or a field that they do not know, although they could
+train it in LiteRT. Such a plan is written into `preprocessing`, where they accept any key. A client that does not know all of its parts
+leaves it there, and has no plan. So whatever is added to plans needs a new operator, activation or field.
+"""
 
-from pydantic import Field
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any, Final, Literal, get_args
+
+from pydantic import Field, ValidationError
 
 from edgetrain.contracts.base import Contract
 
-PlannedOperator = Literal[
+#: The key of `preprocessing` for a plan that earlier versions cannot read.
+LATER_PLAN: Final = "edgetrain_plan"
+#: The operators, activations and fields that every version with plans knows. Nothing may be added to them.
+FirstOperator = Literal[
     "convolution",
     "depthwise",
     "dense",
@@ -33,7 +42,7 @@ PlannedOperator = Literal[
     "parameter",
     "constant",
 ]
-PlannedActivation = Literal[
+FirstActivation = Literal[
     "sigmoid",
     "tanh",
     "gelu",
@@ -49,6 +58,16 @@ PlannedActivation = Literal[
     "reciprocal",
     "nonzero",
 ]
+FIRST_FIELDS: Final = (
+    *("operator", "sources", "weights", "padding", "strides", "size", "relu", "scale", "offset", "leak", "cap"),
+    *("activation", "dilation", "pool_strides", "shape", "start", "groups", "causal", "rate", "epsilon", "momentum"),
+    *("unscaled", "values", "penalties"),
+)
+PlannedOperator = Literal[FirstOperator, "recurrent"]
+PlannedActivation = Literal[FirstActivation]
+#: `gru_reset_before` is Keras's GRU with `reset_after=False`.
+CellKind = Literal["simple", "lstm", "gru", "gru_reset_before"]
+CellActivation = Literal["linear", "relu", PlannedActivation]
 MOST_SOURCES: Final = 8
 MOST_VALUES: Final = 65_536
 Extent = Annotated[int, Field(ge=1, le=65_536)]
@@ -62,6 +81,21 @@ Offset = Annotated[int, Field(gt=-(2**31), lt=2**31)]
 def _usually(default: Any, description: str | None = None, **bounds: Any) -> Any:
     """Return a field that JSON has only if it differs from its default."""
     return Field(default=default, exclude_if=lambda value: value == default, description=description, **bounds)
+
+
+class PlannedCell(Contract):
+    """What a recurrent step computes. Its sources are a series, its mask, and dropout's factors for the inputs and for the state.
+
+    The factors have one row for all gates, or one for each. Where the mask is 0, the state stays as it is.
+    """
+
+    kind: CellKind
+    activation: CellActivation = _usually("tanh")
+    gate_activation: CellActivation = _usually("sigmoid")
+    backwards: bool = _usually(False, "The series is read from its end.")
+    sequences: bool = _usually(False, "The result has all outputs, and not only the last.")
+    flipped: bool = _usually(False, "The result begins with the output that was computed last.")
+    zeroed: bool = _usually(False, "Where the mask is 0, the output is 0, and not the state.")
 
 
 class PlanStep(Contract):
@@ -97,3 +131,36 @@ class PlanStep(Contract):
     unscaled: bool = _usually(False, "A normalisation has no gamma.")
     values: tuple[float, ...] = _usually((), "Of a constant: all, or one for all.", max_length=MOST_VALUES)
     penalties: tuple[tuple[float, float], ...] = _usually((), "The L1 and L2 factors of each weight.", max_length=4)
+    cell: PlannedCell | None = _usually(None, "Of a recurrent step.")
+
+
+def with_plan_stowed(written: dict[str, Any]) -> dict[str, Any]:
+    """Return the fields of a `task.json`, with its plan in `preprocessing` if earlier versions cannot read it."""
+    if all(map(_is_first, written.get("plan", ()))):
+        return written
+    others = {name: value for name, value in written.items() if name != "plan"}
+    return others | {"preprocessing": {**written.get("preprocessing", {}), LATER_PLAN: written["plan"]}}
+
+
+def with_plan_unpacked(given: dict[str, Any]) -> dict[str, Any]:
+    """Undo `with_plan_stowed`, unless the plan is from a later version and cannot be read."""
+    known = given.get("preprocessing")
+    if given.get("plan") or not isinstance(known, dict) or not (plan := _readable(known.get(LATER_PLAN))):
+        return given
+    return given | {"plan": plan, "preprocessing": {name: known[name] for name in known if name != LATER_PLAN}}
+
+
+def _is_first(step: Mapping[str, Any]) -> bool:
+    return (
+        step["operator"] in get_args(FirstOperator)
+        and step.get("activation") in (None, *get_args(FirstActivation))
+        and step.keys() <= {*FIRST_FIELDS}
+    )
+
+
+def _readable(steps: Any) -> Sequence[PlanStep]:
+    """Return the steps of a plan; none if this version does not know all of their parts."""
+    try:
+        return tuple(map(PlanStep.model_validate, steps)) if isinstance(steps, list | tuple) else ()
+    except ValidationError:
+        return ()

@@ -9,7 +9,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, optional
 from edgetrain.contracts.client_sides import AUXILIARY, ONLY, ClientHalf, GroupShape
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, find_metric
-from edgetrain.contracts.plans import PlanStep
+from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpacked
 from edgetrain.contracts.privacy.examples import ExamplePrivacy
 from edgetrain.contracts.privacy.uses import TaskOrigin
 from edgetrain.contracts.trainers import TrainerSpec
@@ -300,6 +300,7 @@ class TaskSpec(Contract):
     of its outputs as padding.
 
     `plan` describes the same program for the engine in C (`edgetrain.runtime.native`). Without it the program runs in LiteRT everywhere.
+    A plan that earlier versions cannot read is written into `preprocessing` (`edgetrain.contracts.plans`).
     """
 
     format: Literal[1] = 1
@@ -337,6 +338,11 @@ class TaskSpec(Contract):
             return {"kind": "detection", **given}
         return given
 
+    @model_validator(mode="before")
+    @classmethod
+    def _with_its_plan(cls, given: Any) -> Any:
+        return with_plan_unpacked(given) if isinstance(given, dict) else given
+
     @model_validator(mode="after")
     def _describes_its_examples(self) -> Self:
         has_both, has_neither = self.x != NO_INPUT and "y" in self.model_fields_set, self.x == NO_INPUT and not self.y
@@ -352,7 +358,7 @@ class TaskSpec(Contract):
             written.pop("kind", None)
         if self.reads_own_data:
             written.pop("y", None)
-        return written
+        return with_plan_stowed(written)
 
     @property
     def counts_own_data(self) -> bool:

@@ -6,10 +6,13 @@ from math import prod
 from typing import Final, NamedTuple
 
 from edgetrain.contracts import PlannedOperator, PlanStep
-from edgetrain.contracts.plans import MOST_SOURCES
+from edgetrain.contracts.plans import MOST_SOURCES, CellKind
 
 Dimensions = tuple[int, ...]
 RANK_OF_IMAGE, RANK_OF_KERNEL = 3, 4
+GATES: Final[Mapping[CellKind, int]] = {"simple": 1, "lstm": 4, "gru": 3, "gru_reset_before": 3}
+#: Of `recurrent.c`: the most numbers that it keeps for a unit and a step, and the most by which it lengthens a row.
+KEPT_OF_UNIT, ROW_PADDING = 6, 128
 
 
 class Misfit(Exception):
@@ -203,6 +206,22 @@ def _embedding(_: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensio
     return Shapes(Image(1, sources[0].size, weights[0][1]))
 
 
+def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimensions]) -> Shapes:
+    (series, mask, *factors), cell = sources, step.cell
+    if cell is None:
+        raise Misfit("it has no cell")
+    gates, units = GATES[cell.kind], (*weights[1], 1)[0]
+    bias = (2, gates * units) if cell.kind == "gru" else (gates * units,)
+    _expect(weights, (series.channels, gates * units), (units, gates * units), bias)
+    if series.height > 1 or mask.size != series.width:
+        raise Misfit(f"its input is {series}, and its mask {mask}: expected a series, and a number for each step")
+    for own, count in zip(factors, (series.channels, units), strict=True):
+        if own not in (Image(1, 1, count), Image(1, gates, count)):
+            raise Misfit(f"its factors are {own}: expected {count} for all gates, or for each of {gates}")
+    row = max(KEPT_OF_UNIT * units, factors[0].size + gates) + ROW_PADDING
+    return Shapes(Image(1, series.width if cell.sequences else 1, units), largest=series.width * row)
+
+
 _RELU: Final = ("relu", "leak", "cap")
 _LAST: Final = (*_RELU, "activation")
 _WINDOWED: Final = Kind(_convolution, weights=(1, 2), settings=("padding", "strides", "dilation", "size", *_LAST))
@@ -234,4 +253,5 @@ KINDS: Final[Mapping[PlannedOperator, Kind]] = {
     "embedding": Kind(_embedding, weights=(1, 1)),
     "parameter": Kind(_given, (0, 0), (1, 1), ("shape",)),
     "constant": Kind(_given, (0, 0), settings=("shape", "values")),
+    "recurrent": Kind(_recurrent, (4, 4), (2, 3), ("cell",)),
 }

@@ -6,14 +6,14 @@ from math import inf, prod
 from typing import Any, Final, get_args
 
 from edgetrain.contracts import PlannedOperator, TaskSpec
-from edgetrain.contracts.plans import MOST_SOURCES, PlannedActivation
+from edgetrain.contracts.plans import MOST_SOURCES, CellKind, PlannedActivation, PlannedCell
 from edgetrain.runtime.native.layout import LOSSES, LaidStep
 
 #: In the order of their numbers in C.
 OPERATORS: Final = (
     *("convolution", "depthwise", "dense", "max_pooling", "average_pooling", "activation", "rescaling", "upsampling"),
     *("add", "multiply", "concatenate", "crop", "dropout", "batch_normalization", "group_normalization"),
-    *("layer_normalization", "attention", "embedding", "parameter", "constant"),
+    *("layer_normalization", "attention", "embedding", "parameter", "constant", "recurrent"),
 )
 ACTIVATIONS: Final = (None, "relu", *get_args(PlannedActivation))
 OPTIMIZERS: Final = (None, "momentum", "rmsprop", "adam")
@@ -39,6 +39,8 @@ class Step(ctypes.Structure):
         *_fields(ctypes.c_int32, "weight bias mean variance activation groups causal first_channel"),
         *_fields(ctypes.c_float, "leak cap scale offset rate epsilon momentum"),
         ("noise", ctypes.c_int64),
+        ("recurrent", ctypes.c_int32),
+        ("cell", ctypes.c_int32 * len(PlannedCell.model_fields)),
     )
 
 
@@ -99,6 +101,9 @@ def _in_c(laid: LaidStep) -> Step:
     learned, statistics = step.weights, (-1, -1)
     if step.operator == "batch_normalization":
         learned, statistics = step.weights[:-2], (step.weights[-2], step.weights[-1])
+    recurrent = -1
+    if step.operator == "recurrent":
+        learned, recurrent = step.weights[::2], step.weights[1]
     weight, bias, *_ = (*[-1] * step.unscaled, *learned, -1, -1)
     pool = (1, 1) if shapes.computed is None else step.size
     return Step(
@@ -109,7 +114,13 @@ def _in_c(laid: LaidStep) -> Step:
         (*pool, *pool, 0, 0, 1, 1),
         *(weight, bias, *statistics, ACTIVATIONS.index(activation), step.groups, step.causal, step.start[2]),
         *(step.leak, step.cap or inf, step.scale, step.offset, step.rate, step.epsilon, step.momentum, laid.noise),
+        *(recurrent, () if step.cell is None else _cell_in_c(step.cell)),
     )
+
+
+def _cell_in_c(cell: PlannedCell) -> tuple[int, ...]:
+    curves = (ACTIVATIONS.index(None if name == "linear" else name) for name in (cell.activation, cell.gate_activation))
+    return get_args(CellKind).index(cell.kind), *curves, cell.backwards, cell.sequences, cell.flipped, cell.zeroed
 
 
 def _operator(laid: LaidStep) -> PlannedOperator:

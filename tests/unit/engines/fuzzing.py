@@ -15,13 +15,13 @@ import numpy as np
 from pydantic import ValidationError
 
 from edgetrain.contracts import SAMPLE_WEIGHT, Kind, PlanStep, TaskSpec
-from edgetrain.contracts.plans import PlannedActivation
+from edgetrain.contracts.plans import CellActivation, CellKind, PlannedActivation
 from edgetrain.detection.centres import LOSSES as OF_DETECTORS
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.native import structures
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.layout import LOSSES, laid_out
-from edgetrain.runtime.native.shapes import KINDS, Image, Misfit, image_of
+from edgetrain.runtime.native.shapes import GATES, KINDS, Image, Misfit, image_of
 from tests.unit.engines.cases import batch_of, set_weights
 from tests.unit.engines.rules import RULES, KnownNoise, rule_of
 
@@ -37,6 +37,10 @@ def setting(name: str, rng: Random, source: Image):
     """Return a value for a field of a step. Most are valid."""
     if name in ("strides", "size", "dilation", "pool_strides"):
         return [rng.choice((1, 1, 2, 2, 3, 5) if rng.random() < 0.95 else (40, 65_536)) for _ in range(2)]
+    if name == "cell":
+        flags = {flag: rng.random() < 0.5 for flag in ("backwards", "sequences", "flipped", "zeroed")}
+        curves = {curve: rng.choice(get_args(CellActivation)) for curve in ("activation", "gate_activation")}
+        return {"kind": rng.choice(get_args(CellKind)), **flags, **rng.choice(({}, curves))}
     choices = {
         "padding": ("same", "same", "valid"),
         "activation": get_args(PlannedActivation),
@@ -57,7 +61,10 @@ def _weights(step, rng: Random, source: Image):
     """Return shapes of weights that probably fit a step."""
     units, channels = rng.choice(EXTENTS), source.channels
     window = rng.choice(([3, 3], [5, 5], [rng.randint(1, 4), rng.randint(1, 7)], [rng.randint(1, 4)]))
+    kind = step.get("cell", {}).get("kind", "simple")
+    sums = GATES[kind] * units
     shapes = {
+        "recurrent": [[channels, sums], [units, sums], [2, sums] if kind == "gru" else [sums]],
         "convolution": [[*window, channels, units], [units]],
         "depthwise": [[*window, *rng.choice(([channels, 1], [channels // 2, 2]))], [channels]],
         "dense": [[source.size, units], [units]],
@@ -88,10 +95,10 @@ def grown(rng: Random):
     for _ in range(rng.randint(1, 10)):
         operator = rng.choice([*KINDS, "convolution", "convolution", "attention", "batch_normalization"])
         kind, last = KINDS[operator], len(images) - 1
-        count = rng.randint(kind.sources[0], min(kind.sources[1], 3))
+        count = 1 if operator == "recurrent" else rng.randint(kind.sources[0], min(kind.sources[1], 3))
         step = {"operator": operator, "sources": [rng.choice((last, rng.randint(0, last))) for _ in range(count)]}
         source = images[step["sources"][0] if count else last]
-        names = [name for name in kind.settings if name in ("shape", "values") or rng.random() < 0.35]
+        names = [name for name in kind.settings if name in ("shape", "values", "cell") or rng.random() < 0.35]
         if "relu" in kind.settings:
             names = [name for name in names if name not in (("activation",) if "relu" in names else ("leak", "cap"))]
         step |= {name: setting(name, rng, source) for name in names}
@@ -100,6 +107,22 @@ def grown(rng: Random):
                 add({"operator": "crop", "sources": [number], "shape": [1, images[number].width, 1]})
                 step["sources"].append(len(images) - 1)
         shapes = _weights(step, rng, source)
+        if operator == "recurrent":  # its series, its mask and its factors, which may depend on weights
+            steps_in, gates = source.height * source.width, (1, GATES[step["cell"]["kind"]])
+            add({"operator": "reshape", "sources": step["sources"], "shape": [1, steps_in, source.channels]})
+            step["sources"] = [series := len(images) - 1]
+            add(
+                {
+                    "operator": "crop",
+                    "sources": [series],
+                    "shape": [1, steps_in, 1],
+                    "start": [0, rng.randint(-1, 1), 0],
+                }
+            )
+            step["sources"].append(len(images) - 1)
+            add({"operator": "crop", "sources": [series], "shape": [1, rng.choice(gates), source.channels]})
+            add({"operator": "constant", "sources": [], "shape": [1, rng.choice(gates), shapes[1][0]], "values": [0.5]})
+            step["sources"] += [len(images) - 2, len(images) - 1]
         step["penalties"] = [[0.1, 0.1]] * rng.choice((0, 0, len(shapes)))
         with suppress(Misfit, ValidationError):
             add(step, shapes)
@@ -208,13 +231,19 @@ def run(engine, spec: TaskSpec, seed: int) -> None:
         engine.private_step(whole, KnownNoise(spec, 1.0), 0.1, rng)
 
 
+def _editable(spec: TaskSpec):
+    """Return a `task.json` with its plan in `plan`, wherever it would be written."""
+    plan = [step.model_dump(mode="json") for step in spec.plan]
+    return spec.model_copy(update={"plan": ()}).model_dump(mode="json") | {"plan": plan}
+
+
 def fuzz(library, seeds: range, originals: Sequence[TaskSpec] = ()) -> Counter:
     """Try a plan for each seed. Return how many were `refused`, `too large` and `run`, and in how many of those each operator was."""
     counts = Counter()
     for seed in seeds:
         rng = Random(seed)
         is_copy = originals and rng.random() < 0.3
-        task = json.loads(rng.choice(originals).model_dump_json()) if is_copy else deepcopy(grown(rng))
+        task = _editable(rng.choice(originals)) if is_copy else deepcopy(grown(rng))
         for _ in range(rng.choice((1, 1, 2, 3) if is_copy else (0, 0, 1, 1, 2))):
             with suppress(TypeError):  # an earlier change has put a number in place of a step
                 mutate(task, rng)

@@ -248,6 +248,69 @@ def masks() -> Any:
     return graph((19,), ends)
 
 
+def cells() -> Any:
+    """Return each cell with its settings. 17 units are not a multiple of any processor's vector length."""
+    l1, l2 = regularizers.L1(0.02), regularizers.L2(0.03)
+    return fan(
+        (4, 2),
+        3,
+        layers.LSTM(17, return_sequences=True, recurrent_regularizer=l1),
+        layers.LSTM(2, "softsign", "hard_sigmoid", use_bias=False, go_backwards=True),
+        layers.GRU(17, go_backwards=True, return_sequences=True, kernel_regularizer=l1, bias_regularizer=l2),
+        layers.GRU(5, "relu", reset_after=False, return_sequences=True),
+        [layers.GRU(2, use_bias=False), layers.RepeatVector(2), layers.RNN(layers.GRUCell(17, reset_after=False))],
+        [layers.SimpleRNN(3, None, return_sequences=True), layers.ReLU(), layers.TimeDistributed(layers.Dense(2))],
+    )
+
+
+def both_directions() -> Any:
+    def ends(x: Any) -> list[Any]:
+        both, a = layers.Bidirectional, layers.Dense(3)(x)
+        backwards = layers.SimpleRNN(2, return_sequences=True, go_backwards=True)
+        return [
+            both(layers.GRU(2, return_sequences=True))(x),
+            both(layers.SimpleRNN(2), "sum")(a),
+            both(layers.SimpleRNN(2, return_sequences=True), "ave")(a),
+            both(backwards, "mul", backward_layer=layers.LSTM(2, return_sequences=True))(a),
+            *both(layers.SimpleRNN(2), None)(a),
+        ]
+
+    return graph((3, 2), ends)
+
+
+def masked_cells() -> Any:
+    """Return cells for padding at the start, at the end, and wherever an id is 0."""
+
+    def ends(ids: Any) -> list[Any]:
+        padded = ids * np.float32([0, 1, 1, 1, 1, 0])
+        x = layers.Embedding(IDS, 3, mask_zero=True)(padded)
+        pairs = ops.concatenate([padded[:, :, None], padded[:, :, None] * np.float32([1, 0, 1, 1, 1, 1])[:, None]], -1)
+        numbers = layers.Masking(0.5)(layers.Dense(2, use_bias=False)(pairs / 8) + 0.5)
+        stacked = [layers.Bidirectional(layers.SimpleRNN(2, return_sequences=True)), layers.GRU(3, go_backwards=True)]
+        return [
+            layers.LSTM(3, return_sequences=True)(x)[:, :],
+            layers.GRU(2, reset_after=False, return_sequences=True, go_backwards=True)(x)[:, :],
+            through(x, *stacked),
+            layers.SimpleRNN(2)(numbers),
+            numbers[:, :],
+        ]
+
+    return graph((6,), ends)
+
+
+def dropped_cells() -> Any:
+    """With `recurrent_dropout`, an LSTM and a GRU draw other random numbers for each gate."""
+    return fan(
+        (3, 2),
+        3,
+        layers.LSTM(3, dropout=0.3, recurrent_dropout=0.2),
+        layers.Bidirectional(layers.GRU(3, dropout=0.3)),
+        layers.GRU(9, recurrent_dropout=0.3),
+        layers.GRU(3, dropout=0.2, recurrent_dropout=0.4, reset_after=False),
+        [layers.SimpleRNN(3, dropout=0.4, recurrent_dropout=0.3), layers.Dropout(0.2)],
+    )
+
+
 def broadcasts() -> Any:
     def ends(x: Any) -> list[Any]:
         a, b = conv(17, 1, activation=None)(x), conv(17, 2, activation="tanh")(x)
@@ -461,6 +524,12 @@ PLANNED: dict[str, Entry] = {
     "attentions": Entry(attentions),
     "transformer": Entry(transformer, has_ids=True),
     "masks": Entry(masks, has_ids=True),
+    "cells": Entry(cells),
+    "both directions": Entry(both_directions),
+    "masked cells": Entry(masked_cells, has_ids=True),
+    "dropped cells": Entry(dropped_cells),
+    # more steps times examples than one product has rows
+    "a long series": Entry(lambda: fan((31, 2), 3, layers.GRU(3, return_sequences=True, go_backwards=True))),
     "broadcasts": Entry(broadcasts),
     "operations": Entry(operations),
     "joined by operations": Entry(lambda: graph((5,), lambda x: [layers.Dense(5)(x) * x + x])),

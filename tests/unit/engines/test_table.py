@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import PlannedOperator, PlanStep
-from edgetrain.contracts.plans import PlannedActivation
+from edgetrain.contracts.plans import CellKind, PlannedActivation, PlannedCell
 from edgetrain.errors import DataInvalid
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.layout import LOSSES
@@ -57,6 +57,9 @@ def test_the_table_has_all_that_a_plan_can_have():
     assert set(get_args(PlannedOperator)) - {step.operator for step in steps} == {"flatten", "sigmoid"}
     assert {step.activation for step in steps} == {None, *get_args(PlannedActivation)}
     assert {name for step in steps for name in step.model_dump()} == PlanStep.model_fields.keys()
+    cells = [step.cell for step in steps if step.cell]
+    assert {cell.kind for cell in cells} == {*get_args(CellKind)}
+    assert {name for cell in cells for name in cell.model_dump()} == PlannedCell.model_fields.keys()
     assert {spec.loss for spec in specs} == set(LOSSES)
     assert {*LAYERS, *CALLED} <= {type(layer) for model in models for layer in layers_within(model)}
 

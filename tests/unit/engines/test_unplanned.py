@@ -29,6 +29,10 @@ def attending(call, **settings):
     return computing(lambda own, x: call(own.parts[0], x), parts=[layers.MultiHeadAttention(2, 2, **settings)])
 
 
+def recurring(call, **settings):
+    return computing(lambda own, x: call(own.parts[0], x), parts=[layers.GRU(4, **settings)])
+
+
 def frozen(layer):
     layer.trainable = False
     return layer
@@ -84,7 +88,24 @@ class OwnDense(layers.Dense):
 
 #: A model, and a part of the reason.
 UNPLANNED = {
-    "recurrent": (lambda: on_series(layers.GRU(2)), "(GRU): the engine does not have this layer"),
+    "another layer": (lambda: on_image(layers.ConvLSTM1D(2, 2)), "(ConvLSTM1D): the engine does not have this layer"),
+    "stacked cells": (lambda: on_series(layers.RNN([layers.GRUCell(2)])), "(RNN): its cell is StackedRNNCells"),
+    "another layer in both directions": (
+        lambda: on_image(layers.Bidirectional(layers.ConvLSTM1D(2, 2))),
+        "(Bidirectional): the engine does not have its layer ConvLSTM1D",
+    ),
+    "a returned state": (lambda: recurring(lambda gru, x: gru(x)[1], return_state=True), "it has return_state=True"),
+    "an initial state": (lambda: recurring(lambda gru, x: gru(x, initial_state=x[:, 0])), "called with initial_state"),
+    "a cell's activation": (lambda: on_series(layers.GRU(2, "softmax")), "do not have the activation softmax"),
+    "a cell that always drops": (
+        lambda: recurring(lambda gru, x: gru(x, training=True), dropout=0.5),
+        "(GRU): it is always called with training=True",
+    ),
+    "a convolution for each step": (
+        lambda: on_image(layers.TimeDistributed(layers.Conv1D(1, 4)), layers.Reshape((4, 1)), layers.GRU(2)),
+        "its layer is Conv1D: expected Dense",
+    ),
+    "Masking without recurrence": (lambda: masked_by(layers.Masking()), "only in recurrent networks"),
     "a subclass": (lambda: on_series(OwnDense(2)), "the engine does not have this layer"),
     "groups": (lambda: on_image(layers.Conv2D(2, 2, groups=2)), "it has groups=2"),
     "channels first": (lambda: on_image(layers.Flatten("channels_first")), "channels_first"),

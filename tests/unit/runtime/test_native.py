@@ -8,6 +8,7 @@ import pytest
 from numpy._core import _multiarray_umath
 
 from edgetrain.contracts import PlanStep, TaskSpec, TensorSpec
+from edgetrain.contracts.plans import PlannedCell
 from edgetrain.errors import ProgramInvalid, UsageError
 from edgetrain.runtime import engines
 from edgetrain.runtime.native import build, layout, library, matrices, structures
@@ -55,6 +56,32 @@ def test_a_plan_that_does_not_fit_is_refused_before_c_sees_it(network, plan, sen
     spec = TaskSpec.model_validate(network.spec.model_dump() | SPEC | {"plan": tuple(plan)})
     with pytest.raises(ProgramInvalid, match=sentence):
         layout.laid_out(spec)
+
+
+@pytest.mark.parametrize(
+    ("changes", "sentence"),
+    [
+        ({"cell": None}, "it has no cell"),
+        ({"cell": PlannedCell(kind="lstm")}, "its weights are"),
+        ({"cell": PlannedCell(kind="gru_reset_before")}, r"expected .*\[9\]\]"),
+        ({"mask": (1, 1, 4)}, "a number for each step"),
+        ({"x": (2, 5, 2)}, "expected a series"),
+        ({"inputs": (1, 2, 2)}, "expected 2 for all gates, or for each of 3"),
+        ({"state": (1, 3, 2)}, "expected 3 for all gates"),
+        ({"x": (1, 2**23, 2), "mask": (1, 1, 2**23)}, "larger than"),
+    ],
+)
+def test_a_recurrent_step_that_does_not_fit_is_refused(network, changes, sentence):
+    def spec(cell, x, **constants):
+        plan = [PlanStep(operator="constant", sources=(), shape=shape, values=(1,)) for shape in constants.values()]
+        plan += [PlanStep(operator="recurrent", sources=(0, 1, 2, 3), weights=(0, 1, 2), cell=cell)]
+        weights = [TensorSpec(name=f"w{i}", shape=(rows, 9)) for i, rows in enumerate((2, 3, 2))]
+        return network.spec.model_copy(update={"x": TensorSpec(name="x", shape=x), "weights": weights, "plan": plan})
+
+    fitting = {"cell": PlannedCell(kind="gru"), "x": (5, 2), "mask": (1, 1, 5), "inputs": (1, 3, 2), "state": (1, 1, 3)}
+    assert layout.laid_out(spec(**fitting))
+    with pytest.raises(ProgramInvalid, match=sentence):
+        layout.laid_out(spec(**fitting | changes))
 
 
 def test_weighted_classes_need_a_weight_for_each_step(network):

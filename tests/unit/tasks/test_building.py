@@ -101,28 +101,31 @@ def test_another_model_and_another_id(digits_program):
     ]
 
 
-class Recurrent(OwnTask):
+class Unplanned(OwnTask):
     """A task whose model has no fast implementation."""
 
     x = TensorSpec(name="x", shape=(5, 3))
 
     def models(self):
-        return {"gru": lambda: Sequential([Input(self.x.shape), layers.GRU(4, name="gru"), layers.Dense(3)])}
+        return {"unit": self.unit}
+
+    def unit(self):
+        first = layers.Dense(4, name="first"), layers.UnitNormalization(name="unit")
+        return Sequential([Input(self.x.shape), *first, layers.Flatten(), layers.Dense(3)])
 
 
 def test_any_model_is_built_and_the_build_names_the_slow_layer():
     messages = []
-    built = build_program(Recurrent(), progress=messages.append)
+    built = build_program(Unplanned(), progress=messages.append)
     assert messages[2] == (
         "this model trains in LiteRT, which is slower than the engine in C: "
-        "layer 1, 'gru' (GRU): the engine does not have this layer"
+        "layer 2, 'unit' (UnitNormalization): the engine does not have this layer"
     )
     assert messages[3:] == ["checking the program against Keras"]
     assert set(built.files) == {keys.PROGRAM_FILE, keys.WEIGHTS_FILE, keys.SPEC_FILE, keys.TEMPLATE_FILE}
     assert [weight.name for weight in built.spec.weights] == [
-        "gru/kernel",
-        "gru/recurrent_kernel",
-        "gru/bias",
+        "first/kernel",
+        "first/bias",
         "dense/kernel",
         "dense/bias",
     ]

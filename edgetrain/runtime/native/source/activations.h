@@ -2,6 +2,7 @@
 #ifndef EDGETRAIN_ACTIVATIONS
 #define EDGETRAIN_ACTIVATIONS
 
+#include "functions.h"
 #include "linkage.h"
 #include "network.h"
 #include "vectors.h"
@@ -9,8 +10,6 @@
 /* Return 1 if the activation's derivative does not follow from its result, so that `activate` stores it in `slopes`. */
 static inline int is_curved(const Step *s) { return s->activation > RELU; }
 
-/* A ReLU, which keeps NaN. */
-INLINE vf ramp(vf x, float leak, float cap) { return pick(x < ZERO, x * leak, pick(x > cap, ZERO + cap, x)); }
 /* Return the gradient before a ReLU with the result y, given the one after it. */
 INLINE vf before_ramp(vf due, vf y, float leak, float cap) { return pick(y > ZERO, kept(y < cap, due), due * leak); }
 

@@ -31,6 +31,9 @@ INLINE vf exponential(vf x) {
     return sum * (vf)(((bits)shifted + 127) << 23);
 }
 
+/* A ReLU, which keeps NaN. */
+INLINE vf ramp(vf x, float leak, float cap) { return pick(x < ZERO, x * leak, pick(x > cap, ZERO + cap, x)); }
+
 INLINE vf sigmoid(vf x) { return 1.f / (1.f + exponential(-x)); }
 
 /* Compute log(1 + e^x) as max(x, 0) + 2 atanh(s), with s = e^-|x| / (2 + e^-|x|) <= 1/3. */

@@ -16,7 +16,7 @@ static const Operator *const OPERATORS[] = {
     [CONCATENATE] = &concatenate_operator, [CROP] = &crop_operator, [DROPOUT] = &dropout_operator,
     [BATCH_NORMALIZATION] = &batch_norm_operator, [GROUP_NORMALIZATION] = &group_norm_operator,
     [LAYER_NORMALIZATION] = &layer_norm_operator, [ATTENTION] = &attention_operator, [EMBEDDING] = &embedding_operator,
-    [PARAMETER] = &parameter_operator, [CONSTANT] = &constant_operator,
+    [PARAMETER] = &parameter_operator, [CONSTANT] = &constant_operator, [RECURRENT] = &recurrent_operator,
 };
 
 #define EACH_NODE for (Node *node = net->nodes + 1; node <= net->nodes + net->about.step_count; node++)

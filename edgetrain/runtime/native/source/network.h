@@ -9,10 +9,11 @@
 
 enum {
     CONVOLUTION, DEPTHWISE, DENSE, MAX_POOLING, AVERAGE_POOLING, ACTIVATION, RESCALING, UPSAMPLING, ADD, MULTIPLY, CONCATENATE, CROP,
-    DROPOUT, BATCH_NORMALIZATION, GROUP_NORMALIZATION, LAYER_NORMALIZATION, ATTENTION, EMBEDDING, PARAMETER, CONSTANT
+    DROPOUT, BATCH_NORMALIZATION, GROUP_NORMALIZATION, LAYER_NORMALIZATION, ATTENTION, EMBEDDING, PARAMETER, CONSTANT, RECURRENT
 };
 enum { LINEAR, RELU, SIGMOID, TANH, GELU, GELU_TANH, SILU, HARD_SIGMOID, HARD_SILU, ELU, SELU, SOFTPLUS, SOFTSIGN, MISH, RECIPROCAL, NONZERO };
 enum { SOFTMAX, BINARY, SQUARED, ABSOLUTE, HUBER, HINGE, SQUARED_HINGE, CENTRES, REGIONS, SOFT_REGIONS }; /* those of detectors are last */
+enum { SIMPLE, LSTM, GRU, GRU_RESET_BEFORE };
 enum { SGD, MOMENTUM, RMSPROP, ADAM };
 /* What a pass does with gradients: add them to the weights, store them, add them to the stored ones, apply the `Rule`, or compute none. */
 enum { DESCEND, STORE, ACCUMULATE, UPDATE, MEASURE };
@@ -22,6 +23,8 @@ enum { MOST_SOURCES = 8 };
 typedef struct { int32_t height, width, channels; } Shape;
 /* A kernel or a pool: its size, its strides, the zeros before the image, and the distance between its elements. */
 typedef struct { int32_t height, width, down, right, top, left, apart_down, apart_right; } Window;
+/* `PlannedCell` in `edgetrain/contracts/plans.py` describes it. */
+typedef struct { int32_t kind, activation, gate_activation, backwards, sequences, flipped, zeroed; } Cell;
 
 /* A step computes its result from sources: 0 is the network's input, i the result of step i - 1. */
 typedef struct {
@@ -33,6 +36,8 @@ typedef struct {
     float leak, cap;                            /* of a ReLU: its slope below 0, and its highest value */
     float scale, offset, rate, epsilon, momentum;
     int64_t noise;                              /* index of the step's first random number */
+    int32_t recurrent;                          /* index of a recurrent kernel, or -1 */
+    Cell cell;
 } Step;
 
 typedef struct {

@@ -24,6 +24,7 @@ DECLARE(group_norm_operator);
 DECLARE(layer_norm_operator);
 DECLARE(attention_operator);
 DECLARE(embedding_operator);
+DECLARE(recurrent_operator);
 #undef DECLARE
 
 /* Return 1 if `winograd_operator` computes a convolution with less work than `convolution_operator`. */

@@ -47,7 +47,8 @@ static int64_t *part_of(const Network *net, int64_t *total, int weight) {
 #define EACH_NODE for (const Node *node = net->nodes + 1; node <= net->nodes + net->about.step_count; node++)
 /* Loop over the weights whose gradients a pass stores. */
 #define EACH_STORED                                                                                                              \
-    EACH_NODE for (int k = 0, weight; weight = k ? node->step.bias : node->step.weight, k < 2; k++) if (weight >= 0 && !is_factored(net, node))
+    EACH_NODE for (int k = 0, weight; weight = k > 1 ? node->step.recurrent : k ? node->step.bias : node->step.weight, k < 3; k++) \
+        if (weight >= 0 && !is_factored(net, node))
 
 /* Clip example b: add its stored gradients to the sum, and scale its factors. */
 static void clip(const Network *net, long b, double clip_norm, double units, int64_t *total) {

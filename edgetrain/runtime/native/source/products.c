@@ -90,6 +90,16 @@ INLINE long origin(Axis axis, long first) { return axis.at ? 0 : first * axis.st
 /* Return the size of about equal parts of `count` that are at most `limit`. */
 INLINE long even_part(long count, long limit) { return count <= limit ? count : parts_of(count, parts_of(count, limit)); }
 
+void pack(const Product *p, float *to) {
+    const long widest = even_part(parts_of(p->columns, L), WIDEST);
+    for (long n = 0; n < p->columns; n += widest * L) {
+        const long columns = least(widest * L, p->columns - n), step = padded(columns);
+        float *panel = to + n * padded(p->depth);
+        if (p->b_turned) turn(panel, step, p->b + n * p->b_step, p->b_step, columns, p->depth);
+        else for (long k = 0; k < p->depth; k++) copy(panel + k * step, p->b + k * p->b_step + n, step, 0);
+    }
+}
+
 void multiply_fetching(const Product *p, const float *ahead, long fetched) {
     vf panel[PANEL / L];
     int32_t rows[MOST_ROWS], outs[MOST_ROWS], depths[MOST_DEPTH];
@@ -110,7 +120,8 @@ void multiply_fetching(const Product *p, const float *ahead, long fetched) {
                 const long count = parts_of(height, HEIGHT(width)), low = height / count, higher = height % count;
                 const int is_scattered = p->b_step > width * L && count > 1 && block.depth * p->b_step > PANEL / 2;
                 block.b = (float *)panel, block.b_step = width * L;
-                if (p->b_turned) turn((float *)panel, width * L, p->b + n * p->b_step + k, p->b_step, columns, block.depth);
+                if (p->b_packed) block.b = p->b + n * padded(p->depth) + k * width * L;
+                else if (p->b_turned) turn((float *)panel, width * L, p->b + n * p->b_step + k, p->b_step, columns, block.depth);
                 else if (is_scattered || (p->b_step % L && count > 4)) {
                     const float *from = p->b + k * p->b_step + n;
                     for (long i = 0; i < block.depth; i++, from += p->b_step)

@@ -20,12 +20,15 @@ typedef struct {
     Axis c_rows;
     const float *bias;                          /* or 0 */
     int add;
+    int b_packed;                               /* `pack` has written b */
 } Product;
 
 /* Compute a product. A row's result does not depend on the other rows, or on their number. Meanwhile `count` floats from `ahead` on are
    fetched into the second-level cache, for the next product. */
 void multiply_fetching(const Product *product, const float *ahead, long count) LINKED(multiply_fetching);
 static inline void multiply(const Product *product) { multiply_fetching(product, product->b, 0); }
+/* Write a product's b to `padded(columns) * padded(depth)` floats, in the order in which it is read. That pays if many products use it. */
+void pack(const Product *product, float *to) LINKED(pack);
 /* Write to[n][k] = from[k][n]. The rows of `to` are filled to whole vectors, and their number is rounded up to a multiple of L. */
 void turn(float *to, long to_step, const float *from, long from_step, long rows, long columns) LINKED(turn);
 

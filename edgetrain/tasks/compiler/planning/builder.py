@@ -23,6 +23,17 @@ class NoPlan(Exception):
     is_named = False
 
 
+def expect(layer: Any, **usual: Any) -> None:
+    """Refuse a layer's settings that the engine does not have.
+
+    Raises:
+        NoPlan: one differs from its `usual` value.
+    """
+    for name, value in usual.items():
+        if (own := getattr(layer, name, value)) != value:
+            raise NoPlan(f"it has {name.lstrip('_')}={own!r}")
+
+
 def is_batch(value: Any) -> bool:
     """Return whether a value depends on the examples."""
     return isinstance(value, KerasTensor) and value.shape[:1] == (None,)

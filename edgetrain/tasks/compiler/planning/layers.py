@@ -9,17 +9,11 @@ import numpy as np
 from keras import config, layers, ops
 
 from edgetrain.contracts import PlannedOperator
-from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, is_batch, shape_of
+from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, expect, is_batch, shape_of
 from edgetrain.tasks.compiler.planning.masks import all_of
 from edgetrain.tasks.compiler.planning.operations import activated, bordered, combined, concatenated, reduced
+from edgetrain.tasks.compiler.planning.recurrent import RECURRENT, bidirectional, has_dropout, recurrent
 from edgetrain.tasks.keras_internals import USUAL_ATTENTION, get_keras_mask, set_keras_mask
-
-
-def _expect(layer: Any, **usual: Any) -> None:
-    """Refuse settings that the engine does not have."""
-    for name, value in usual.items():
-        if (own := getattr(layer, name, value)) != value:
-            raise NoPlan(f"it has {name.lstrip('_')}={own!r}")
 
 
 def _two(extents: Sequence[int]) -> tuple[int, ...]:
@@ -30,7 +24,7 @@ def _two(extents: Sequence[int]) -> tuple[int, ...]:
 def _windows(plan: Builder, layer: Any, x: Tensor, operator: PlannedOperator, kernel: Any, bias: Any) -> Tensor:
     padding, (*pixels, channels) = layer.padding, shape_of(x)
     if getattr(layer, "groups", 1) > 1:
-        _expect(layer, groups=channels)
+        expect(layer, groups=channels)
         operator = "depthwise"
     if operator == "depthwise" and (times := prod(kernel.shape[-2:]) // channels) > 1:
         x = plan.reshaped(plan.add("upsampling", [plan.reshaped(x, (-1, 1))], size=(1, times)), (*pixels, -1))
@@ -86,7 +80,7 @@ def _dropout(plan: Builder, layer: Any, inputs: Tensor, spatial: tuple[int | Non
 def _normalization(
     plan: Builder, layer: Any, inputs: Tensor, operator: PlannedOperator, *statistics: Any, **settings: Any
 ) -> Tensor:
-    _expect(layer, renorm=False, rms_scaling=False)
+    expect(layer, renorm=False, rms_scaling=False)
     if np.ravel(layer.axis).tolist() not in ([-1], [len(shape_of(inputs))]):
         raise NoPlan(f"it has axis={layer.axis}: expected the last")
     variables = [getattr(layer, "gamma", None), getattr(layer, "beta", None), *statistics]
@@ -100,7 +94,7 @@ def _batch_normalization(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
 
 
 def _attention(plan: Builder, layer: Any, query: Tensor, value: Tensor, key: Tensor = None, **settings: Any) -> Tensor:
-    _expect(layer, **USUAL_ATTENTION)
+    expect(layer, **USUAL_ATTENTION)
     if settings.get("return_attention_scores"):
         raise NoPlan("it is called with return_attention_scores")
 
@@ -149,13 +143,13 @@ def _rescaled(plan: Builder, x: Tensor, scale: Any, offset: Any) -> Tensor:
 
 
 def _standardised(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    _expect(layer, invert=False)
+    expect(layer, invert=False)
     deviation = np.maximum(np.sqrt(np.asarray(layer.variance)), config.epsilon())
     return combined(plan, "multiply", [combined(plan, "add", [inputs, -np.asarray(layer.mean)]), 1 / deviation])
 
 
 def _upsampling(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
-    _expect(layer, interpolation="nearest")
+    expect(layer, interpolation="nearest")
     return plan.add("upsampling", [inputs], size=_two(np.ravel(layer.size).tolist()))
 
 
@@ -169,6 +163,24 @@ def _merged(operator: PlannedOperator, plan: Builder, _: Any, inputs: Sequence[T
         raise NoPlan("its input has a mask")
     rank = max(len(shape_of(x)) for x in inputs)
     return combined(plan, operator, [plan.reshaped(x, (1,) * (rank - len(shape_of(x))) + shape_of(x)) for x in inputs])
+
+
+def _masking(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    mask = ops.any(ops.not_equal(inputs, layer.mask_value), -1)
+    result = combined(plan, "multiply", [inputs, plan.reshaped(mask, (*shape_of(mask), 1))])
+    set_keras_mask(result, mask)
+    return result
+
+
+def _time_distributed(plan: Builder, layer: Any, inputs: Tensor, mask: Tensor = None) -> Tensor:  # noqa: ARG001
+    if type(layer.layer) is not layers.Dense:
+        raise NoPlan(f"its layer is {type(layer.layer).__name__}: expected Dense")
+    expect(layer.layer, activity_regularizer=None)
+    return _dense(plan, layer.layer, inputs)
+
+
+def _repeated(plan: Builder, layer: Any, inputs: Tensor) -> Tensor:
+    return plan.add("upsampling", [plan.reshaped(inputs, (1, -1))], size=(1, layer.n))
 
 
 def _each(names: str, function: Callable[..., Tensor]) -> dict[type, Callable[..., Tensor]]:
@@ -209,8 +221,18 @@ LAYERS: Final[Mapping[type, Callable[..., Tensor]]] = {
     layers.Subtract: lambda plan, layer, inputs: _merged("add", plan, layer, [inputs[0], -inputs[1]]),
     layers.Average: lambda plan, layer, inputs: _merged("add", plan, layer, inputs) / len(inputs),
     layers.Concatenate: lambda plan, layer, inputs: concatenated(plan, inputs, layer.axis),
+    **dict.fromkeys(RECURRENT, recurrent),
+    layers.Bidirectional: bidirectional,
+    layers.Masking: _masking,
+    layers.TimeDistributed: _time_distributed,
+    layers.RepeatVector: _repeated,
 }
 #: Layers whose `call` only uses operations that have steps.
 CALLED: Final = (layers.Lambda, layers.ReLU, layers.LeakyReLU, layers.ELU)
-#: Layers that compute something else in training, which the engine does in all of its training passes and only there.
-TRAINED: Final = (layers.Dropout, layers.BatchNormalization, layers.MultiHeadAttention)
+
+
+def differs_in_training(layer: Any) -> bool:
+    """Return whether a layer computes something else in training, which the engine does in all of its training passes and only there."""
+    return isinstance(layer, layers.Dropout | layers.BatchNormalization | layers.MultiHeadAttention) or has_dropout(
+        layer
+    )

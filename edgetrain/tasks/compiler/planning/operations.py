@@ -152,6 +152,10 @@ def _not_equal(plan: Builder, _: Any, x1: Tensor, x2: Any) -> Tensor:
     return nonzero(plan, x1 if isinstance(x2, int) and x2 == 0 else _subtract(plan, None, x1, x2))
 
 
+def _any(plan: Builder, operation: Any, x: Tensor) -> Tensor:
+    return nonzero(plan, reduced(plan, "max_pooling", nonzero(plan, x), operation.axis, keepdims=operation.keepdims))
+
+
 def _cast(plan: Builder, operation: Any, x: Tensor) -> Tensor:
     if operation.dtype != "float32" and not plan.is_mask(x):
         raise NoPlan(f"it converts numbers to {operation.dtype}")
@@ -193,6 +197,7 @@ OPERATIONS: Final[Mapping[str, Callable[..., Tensor]]] = {
     "Squeeze": _squeeze,
     "Cast": _cast,
     "NotEqual": _not_equal,
+    "Any": _any,
     "LogicalOr": lambda plan, _, x1, x2: nonzero(plan, _pair(plan, "add", nonzero(plan, x1), nonzero(plan, x2))),
     **dict.fromkeys(("ReLU", "Relu", "LeakyRelu"), _relu),
     "Relu6": lambda plan, _, x: plan.add("relu", [x], cap=6.0),

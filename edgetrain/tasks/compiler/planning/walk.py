@@ -6,11 +6,11 @@ and the model has no plan.
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 from unittest.mock import patch
 
 from keras import Layer, Operation, Sequential, StatelessScope, tree
-from keras.layers import Dropout
+from keras.layers import RNN, Dropout
 
 from edgetrain.contracts import PlanStep, TaskSpec
 from edgetrain.errors import ProgramInvalid
@@ -20,7 +20,7 @@ from edgetrain.tasks.compiler.lowering import title_of
 from edgetrain.tasks.compiler.modes import fixed_modes
 from edgetrain.tasks.compiler.planning.builder import Builder, NoPlan, Tensor, shape_of
 from edgetrain.tasks.compiler.planning.fusing import fused
-from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS, TRAINED
+from edgetrain.tasks.compiler.planning.layers import CALLED, LAYERS, differs_in_training
 from edgetrain.tasks.compiler.planning.masks import fill_in_masks
 from edgetrain.tasks.compiler.planning.operations import OPERATIONS
 from edgetrain.tasks.keras_internals import (
@@ -28,11 +28,16 @@ from edgetrain.tasks.keras_internals import (
     declared_inputs,
     graph_of,
     is_keras_layer,
+    layers_within,
     pass_on_mask,
     run_graph,
     set_keras_mask,
     unpack_singleton,
 )
+
+#: Layers and operations that are planned only in recurrent networks. For others, a plan would change `task.json`, and with it the hash
+#: that sites have approved.
+WITH_RECURRENT: Final = ("Masking", "TimeDistributed", "RepeatVector", "Any")
 
 
 def plan_of(model: Any, spec: TaskSpec, variables: Sequence[Any]) -> tuple[PlanStep, ...]:
@@ -79,9 +84,11 @@ class _Walk:
         self._scope, self._modes = _Unread(variables), modes
         #: The values of `training` of the layers whose calls are in progress.
         self._trainings = [training]
+        self._is_recurrent = False
 
     def through(self, model: Any) -> tuple[PlanStep, ...]:
         """Return the model's steps. No variable changes, and Keras records no call."""
+        self._is_recurrent = any(isinstance(layer, RNN) for layer in layers_within(model))
         with (
             self._scope,
             patch.object(Layer, "__call__", lambda *args, **kwargs: self._layer(*args, **kwargs)),
@@ -95,7 +102,12 @@ class _Walk:
         kind = type(operation)
         if kind.__name__ not in OPERATIONS or not kind.__module__.startswith("keras."):
             raise NoPlan(f"it uses the operation {kind.__name__}")
+        self._check_company(kind)
         return OPERATIONS[kind.__name__](self._plan, operation, *args, **kwargs)
+
+    def _check_company(self, kind: type) -> None:
+        if kind.__name__ in WITH_RECURRENT and not self._is_recurrent:
+            raise NoPlan(f"the engine has {kind.__name__} only in recurrent networks")
 
     def _layer(self, layer: Any, /, *args: Any, training: bool | None = None, **kwargs: Any) -> Any:
         self._trainings.append(self._trainings[-1] if training is None else training)
@@ -135,9 +147,10 @@ class _Walk:
         training = self._modes.get(id(layer), call.arguments.get("training"))
         training = self._trainings[-1] = self._trainings[-1] if training is None else training
         if kind in LAYERS:
+            self._check_company(kind)
             if isinstance(layer, Dropout) and self._modes.get(id(layer)) is False:
                 return call.args[0]
-            if isinstance(layer, TRAINED) and bool(training) != self._mode:
+            if differs_in_training(layer) and bool(training) != self._mode:
                 raise NoPlan(f"it is always called with training={training}")
             given = {name: value for name, value in call.arguments.items() if value is not None and name != "training"}
             if "mask" in given and "mask" not in inspect.signature(LAYERS[kind]).parameters:
