@@ -69,9 +69,9 @@ class NoisyGradients:
             total += _clipped_sum(self._rows[:count], self.clip_norm)
         return [part.astype(np.float32) for part in self._tensors(total.astype(np.float64) * (scale * self.unit))]
 
-    def noise(self) -> Int64:
+    def noise(self, threads: int = 1) -> Int64:
         """Return the noise of a new step, to which its clipped gradients are added. The array is the same each time."""
-        self._noise.fill(self._total)
+        self._noise.fill(self._total, threads=threads)
         return self._total
 
     def _tensors(self, numbers: Float64) -> list[Float64]:

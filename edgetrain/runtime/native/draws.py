@@ -12,7 +12,7 @@ from edgetrain.runtime.native.library import Library
 FEWEST: Final = 4096
 
 
-def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[np.float32]) -> None:
+def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[np.float32], threads: int = 1) -> None:
     """Do what `draws.random(dtype=np.float32, out=out)` does, for a contiguous vector."""
     bits = getattr(draws, "bit_generator", None)
     if type(bits) is not np.random.PCG64 or len(out) < FEWEST:
@@ -23,6 +23,6 @@ def fill_uniform(library: Library, draws: np.random.Generator, out: npt.NDArray[
     pairs = (len(out) - first) // 2
     draws.random(dtype=np.float32, out=out[:first])
     (high, low), (more_high, more_low) = (divmod(state["state"][name], 2**64) for name in ("state", "inc"))
-    library.draws_fill((ctypes.c_uint64 * 4)(low, high, more_low, more_high), out[first:].ctypes.data, pairs)
+    library.draws_fill((ctypes.c_uint64 * 4)(low, high, more_low, more_high), out[first:].ctypes.data, pairs, threads)
     bits.advance(pairs)
     draws.random(dtype=np.float32, out=out[first + 2 * pairs :])

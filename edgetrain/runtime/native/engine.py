@@ -74,6 +74,7 @@ class NativeEngine:
         self._has_statistics = bool(spec.statistics)
         self._has_ids = any(laid.step.operator == "embedding" for laid in steps)
         self._rule, self._rule_in_c = Rule(), about.rule.contents
+        self._copies = list[Array]()
 
     def weight(self, place: int) -> Float32:
         """See `Engine`."""
@@ -127,7 +128,8 @@ class NativeEngine:
         """See `Engine`."""
         if self._has_statistics:
             raise DataInvalid("DP-SGD cannot cover a model with statistics of batches")
-        total = noisy.noise()
+        self._make_copies()
+        total = noisy.noise(self._about.threads)
         for x, y in batch.parts(self._batch):
             self._library.private_add(
                 self._at, self._fill(x, y, draws), noisy.clip_norm, CLIPPED_UNITS, total.ctypes.data
@@ -148,6 +150,17 @@ class NativeEngine:
             answers[begin : begin + len(part)] = self._answer[: len(part)]
         self._check_ids()
         return answers
+
+    def _make_copies(self) -> None:
+        """Give each thread a network for single examples, if DP-SGD needs them and they do not exist yet."""
+        if not self._library.private_needs_copies(self._at):
+            return
+        for thread in range(len(self._copies), self._about.threads):
+            size = self._library.network_copy_bytes(self._at)
+            if size <= 0:
+                raise MemoryError("no memory for a copy of the network")
+            self._copies.append(aligned_zeros((size,), np.uint8))
+            self._library.network_make_copy(self._at, thread, self._copies[-1].ctypes.data)
 
     def _follow(self, rule: Rule, addresses: Mapping[tuple[int, str], int | None]) -> None:
         for (place, name), address in addresses.items():
@@ -172,7 +185,7 @@ class NativeEngine:
         if self._factors.size:
             self._factors[:count] = y[SAMPLE_WEIGHT].reshape(count, -1)
         if self._noise.size:
-            fill_uniform(self._library, draws, self._noise)
+            fill_uniform(self._library, draws, self._noise, self._about.threads)
         return count
 
     def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:

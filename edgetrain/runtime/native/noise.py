@@ -64,8 +64,10 @@ class SecretNoise:
         self._in_c = None if library is None else (library.noise_fill, tables_of(sigma))
         self._sigma, self._unused = sigma, np.empty(0, np.int64)
 
-    def fill(self, out: Int64, key: bytes | None = None) -> None:
+    def fill(self, out: Int64, key: bytes | None = None, threads: int = 1) -> None:
         """Overwrite `out` with new noise. Every call takes a new key from the operating system; `key` replaces it in tests.
+
+        The noise of a key does not depend on the number of `threads`.
 
         Raises:
             ValueError: `out` is not a writable, contiguous array of int64, or the key does not have 32 bytes.
@@ -76,7 +78,7 @@ class SecretNoise:
             raise ValueError(f"the key has {len(key)} bytes: expected {KEY_BYTES}")
         if self._in_c is not None:
             noise_fill, tables = self._in_c
-            noise_fill(ctypes.byref(tables), key or secrets.token_bytes(KEY_BYTES), out.ctypes.data, out.size)
+            noise_fill(ctypes.byref(tables), key or secrets.token_bytes(KEY_BYTES), out.ctypes.data, out.size, threads)
             return
         if key is not None or len(self._unused) < out.size:  # a block lasts a small model for many steps
             self._unused = discrete_gaussian(

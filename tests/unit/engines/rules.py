@@ -51,7 +51,7 @@ class KnownNoise(NoisyGradients):
         super().__init__(privacy, spec.weights, 12)
         self._known = np.random.default_rng(1).integers(-(2**12), 2**12, spec.parameters)
 
-    def noise(self):
+    def noise(self, threads=1):
         return self._known.copy()
 
 

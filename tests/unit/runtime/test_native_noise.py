@@ -109,7 +109,7 @@ def test_the_stream_is_that_of_rfc_8439():
     ]
     tables, out = Tables(shift=10), np.empty(256, np.int64)
     tables.columns[:] = [HEIGHT * COLUMNS] * REST + [0]  # every column is its own strip, and there is no rest
-    library.load_library().noise_fill(ctypes.byref(tables), bytes(32), out.ctypes.data, len(out))
+    library.load_library().noise_fill(ctypes.byref(tables), bytes(32), out.ctypes.data, len(out), 1)
     for place, block in enumerate(blocks):
         words = np.frombuffer(bytes.fromhex(block), "<u4").tolist()
         assert out[place::16].tolist() == [number_at(tables, w % COLUMNS, w >> 22, w >> 21 & 1) for w in words]
@@ -133,7 +133,7 @@ def test_a_point_is_accepted_from_the_exact_unit_on(sigma):
         for is_above in (False, True):
             tables.starts[: strip + 1] = [0] * strip + [point - depth + is_above]
             tables.starts[strip + 1 :] = [UNUSED] * (len(tables.starts) - strip - 1)
-            library.load_library().noise_fill(ctypes.byref(tables), key, out.ctypes.data, 1)
+            library.load_library().noise_fill(ctypes.byref(tables), key, out.ctypes.data, 1, 1)
             assert (out[0] != number_at(tables, strip, bits, bits >> 63)) == is_above
 
 

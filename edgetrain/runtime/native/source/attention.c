@@ -7,6 +7,7 @@
 #include "functions.h"
 #include "network.h"
 #include "operators.h"
+#include "pieces.h"
 #include "products.h"
 #include "room.h"
 #include "vectors.h"
@@ -19,17 +20,16 @@ typedef struct {
     float *dropped, *due;                       /* of one head: the probabilities after dropout, and their gradient */
 } Work;
 
-static Work work_in(const Network *net, const Node *node, Room *own, Room *scratch) {
+static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     const Step *s = &node->step;
     Work w = {.queries = s->in.width, .keys = s->other.width, .key_row = s->in.channels, .value_row = s->out.channels};
     w.key_size = w.key_row / s->groups, w.value_size = w.value_row / s->groups, w.scale = (float)(1 / sqrt((double)w.key_size));
-    w.probabilities = floats(own, w.queries * w.keys * s->groups * net->about.batch);
-    w.dropped = floats(scratch, w.queries * w.keys), w.due = floats(scratch, w.queries * w.keys);
+    w.probabilities = floats(&rooms->own, w.queries * w.keys * s->groups * net->about.batch);
+    w.dropped = floats(&rooms->local, w.queries * w.keys), w.due = floats(&rooms->local, w.queries * w.keys);
     return w;
 }
-static Work work_of(const Network *net, const Node *node) { return work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0}); }
 
-static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, rooms); }
 
 /* Convert a head's scores into probabilities, L rows at a time so that their sums do not wait for each other. */
 static void softmax(const Work *w, int causal, float *scores) {
@@ -86,12 +86,22 @@ static Head head_of(const Work *w, long heads, long head) {
                   b * w->queries * w->value_row + value};
 }
 
-static void forward(Network *net, Node *node, int batch) {
-    const Work w = work_of(net, node);
+/* Call `part` for the batch's heads. */
+static void split_heads(const Pass *pass, Part *part, int batch) {
+    const Step *s = &pass->node->step;
+    const double pair = s->in.channels + s->out.channels + 4.0 * NUMBER * s->groups;
+    const long heads = (long)batch * s->groups;
+    split(pass, part, heads, pieces_of(pass->net, heads, pair * batch * s->in.width * s->other.width, 0));
+}
+
+static void forward_heads(const Pass *pass, Piece piece) {
+    const Network *net = pass->net;
+    const Node *node = pass->node;
+    const Work w = work_in(net, node, ROOMS(net, node, piece.thread));
     const float *q = node->from[0]->result, *k = node->from[1]->result, *v = node->from[2]->result;
-    for (long head = 0; head < (long)batch * node->step.groups; head++) {
+    EACH_ITEM(head, piece) {
         const Head at = head_of(&w, node->step.groups, head);
-        float *p = w.probabilities + (net->training ? head * w.queries * w.keys : 0);
+        float *p = net->training ? w.probabilities + head * w.queries * w.keys : w.due;
         multiply(&(Product){w.queries, w.keys, w.key_size, q + at.query, {w.key_row, 0}, {1, 0}, k + at.key, w.key_row, 1, p, {w.keys, 0}, 0, 0});
         if (is_masked(node)) hide(node, &w, head, p, -1e30f);
         softmax(&w, node->step.causal && !is_masked(node), p);
@@ -100,6 +110,8 @@ static void forward(Network *net, Node *node, int batch) {
                             v + at.value, w.value_row, 0, node->result + at.result, {w.value_row, 0}, 0, 0});
     }
 }
+
+static void forward(Network *net, Node *node, int batch) { split_heads(&(Pass){.net = net, .node = node}, forward_heads, batch); }
 
 /* Convert the gradient of a head's probabilities into that of its scores. */
 static void before_softmax(const Work *w, const float *p, float *due) {
@@ -112,13 +124,14 @@ static void before_softmax(const Work *w, const float *p, float *due) {
     }
 }
 
-static void backward(Network *net, Node *node, int batch) {
-    const Work w = work_of(net, node);
+static void backward_heads(const Pass *pass, Piece piece) {
+    const Network *net = pass->net;
+    const Node *node = pass->node;
+    const Work w = work_in(net, node, ROOMS(net, node, piece.thread));
     const float *q = node->from[0]->result, *k = node->from[1]->result, *v = node->from[2]->result;
-    const Due dq = claim(node->from[0]), dk = claim(node->from[1]), dv = claim(node->from[2]);
-    for (int mask = 3; mask < node->step.source_count; mask++) cleared_due(node->from[mask], batch);
+    const Due dq = pass->dx[0], dk = pass->dx[1], dv = pass->dx[2];
     const Axis rows = {w.keys, 0}, columns = {1, 0}, key_rows = {w.key_row, 0}, value_rows = {w.value_row, 0};
-    for (long head = 0; head < (long)batch * node->step.groups; head++) {
+    EACH_ITEM(head, piece) {
         const Head at = head_of(&w, node->step.groups, head);
         const float *p = w.probabilities + head * w.queries * w.keys, *d = node->due + at.result;
         multiply(&(Product){w.queries, w.keys, w.value_size, d, value_rows, columns, v + at.value, w.value_row, 1, w.due, rows, 0, 0});
@@ -131,6 +144,13 @@ static void backward(Network *net, Node *node, int batch) {
             multiply(&(Product){w.keys, w.value_size, w.queries, dropped(net, node, &w, head, p, w.dropped), columns, rows, d, w.value_row, 0,
                                 dv.at + at.value, value_rows, 0, dv.add});
     }
+}
+
+static void backward(Network *net, Node *node, int batch) {
+    Pass pass = {.net = net, .node = node};
+    for (int mask = 3; mask < node->step.source_count; mask++) cleared_due(node->from[mask], batch);
+    for (int k = 0; k < 3; k++) pass.dx[k] = claim(node->from[k]);
+    split_heads(&pass, backward_heads, batch);
 }
 
 const Operator attention_operator = {lay, forward, backward, 0};

@@ -45,11 +45,10 @@ static inline const double *totals(Sums sums) {
         for (long c = 0; c < sums.channels; c++) sums.total[c] += sums.total[j + c];
     return sums.total;
 }
-/* The same in float32. */
-static inline float *rounded_totals(Sums sums) {
+/* The same in float32. `to` may be `part`. */
+static inline void round_totals(Sums sums, float *to) {
     const double *total = totals(sums);
-    for (long c = 0; c < sums.channels; c++) sums.part[c] = (float)total[c];
-    return sums.part;
+    for (long c = 0; c < sums.channels; c++) to[c] = (float)total[c];
 }
 
 #endif

@@ -6,12 +6,14 @@
 #include "frames.h"
 #include "network.h"
 #include "operators.h"
+#include "pieces.h"
 #include "results.h"
 #include "room.h"
 #include "updates.h"
 #include "vectors.h"
 
 enum { AT_ONCE = 4, ELEMENTS_AT_ONCE = 5, SUMMED = 32 }; /* periods of results; elements of the kernel, and periods, for its gradient */
+enum { FEWEST_PIXELS = 32 };                              /* of a piece */
 
 /* An element of the kernel: its index, and its offset in the array that it multiplies. */
 typedef struct { long index, offset; } Element;
@@ -22,11 +24,18 @@ typedef struct {
     float *kernel, *change;                     /* [element][period] */
     float *framed, *back, *wide;
     Element *elements, *of_plane;
+    Terms kernel_change;
     Results results;
 } Work;
 
-static Work work_in(const Network *net, const Node *node, Room *own, Room *scratch) {
+static long pieces_in(const Network *net, const Step *s, int batch) {
+    const double pixel = (double)s->in.channels * (2 * s->window.height * s->window.width + 2 * NUMBER);
+    return pieces_of(net, batch, pixel * batch * pixels_of(s->computed), pixel * FEWEST_PIXELS);
+}
+
+static Work work_in(const Network *net, const Node *node, Rooms *rooms) {
     const Step *s = &node->step;
+    Room *scratch = &rooms->local;
     const Window k = s->window;
     const long C = s->in.channels, below = (k.height - 1l) * k.apart_down / k.down, beside = (k.width - 1l) * k.apart_right / k.right;
     Work w = {.count = (long)k.height * k.width, .period = period_of(C, 1)};
@@ -37,17 +46,19 @@ static Work work_in(const Network *net, const Node *node, Room *own, Room *scrat
     w.framed = floats(scratch, frame_size(&w.frame) + w.overrun), w.back = floats(scratch, frame_size(&w.frame) + w.overrun);
     w.wide = floats(scratch, w.margin + plane_size(&w.frame) + w.overrun);
     w.elements = take(scratch, w.count * sizeof(Element)), w.of_plane = take(scratch, w.count * sizeof(Element));
-    w.results = results_in(net, node, 1, own, scratch);
+    w.kernel_change = terms_in(net, &rooms->shared, w.count * C, pieces_in(net, s, net->about.batch));
+    w.results = results_in(net, node, 1, rooms);
     return w;
 }
 
-static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, &rooms->own, &rooms->local); }
+static void lay(const Network *net, const Node *node, Rooms *rooms) { work_in(net, node, rooms); }
 
-/* Return the memory of a pass, with the kernel's tables and the frame's border of zeros. */
-static Work prepared(const Network *net, const Node *node) {
-    const Work w = work_in(net, node, &(Room){node->own.base, 0}, &(Room){net->local[0].base, 0});
+/* Return a thread's memory. For its first piece, write the kernel's tables and the frame's border of zeros. */
+static Work prepared(const Network *net, const Node *node, Piece piece) {
+    const Work w = work_in(net, node, ROOMS(net, node, piece.thread));
     const Window k = node->step.window;
     const long C = node->step.in.channels;
+    if (!piece.is_new) return w;
     for (long e = 0; e < w.count; e++) {
         const long y = e / k.width * k.apart_down, x = e % k.width * k.apart_right, plane = y % k.down * k.right + x % k.right;
         w.elements[e] = (Element){e, plane * plane_size(&w.frame) + (y / k.down * w.frame.width + x / k.right) * C};
@@ -74,17 +85,23 @@ static void correlate(const Work *w, const Element *elements, long count, const 
     }
 }
 
-static void forward(Network *net, Node *node, int batch) {
-    const Work w = prepared(net, node);
+static void forward_examples(const Pass *pass, Piece piece) {
+    const Network *net = pass->net;
+    const Node *node = pass->node;
+    const Work w = prepared(net, node, piece);
     const long C = node->step.in.channels;
     float *bias = node->step.bias < 0 ? 0 : memcpy(w.change, values_of(net, node->step.bias), 4 * C);
     if (bias) repeat(bias, C, w.period);
-    for (long b = 0; b < batch; b++) {
+    EACH_ITEM(b, piece) {
         enframe(&w.frame, node->from[0]->result + b * node->from[0]->size, w.framed);
         correlate(&w, w.elements, w.count, w.framed, bias, w.wide, w.length);
         unframe(&w.sums, w.wide, sums_for(node, &w.results, b), 0);
-        finish(net, node, &w.results, b, 1);
+        finish(net, node, &w.results, piece, b, 1);
     }
+}
+
+static void forward(Network *net, Node *node, int batch) {
+    split(&(Pass){.net = net, .node = node}, forward_examples, batch, pieces_in(net, &node->step, batch));
 }
 
 /* Add the products of the framed image and the gradient d of its sums to the kernel's gradient. */
@@ -117,15 +134,17 @@ static void give_to_planes(const Work *w, const float *d) {
     }
 }
 
-static void backward(Network *net, Node *node, int batch) {
-    const Work w = prepared(net, node);
+static void backward_examples(const Pass *pass, Piece piece) {
+    const Network *net = pass->net;
+    const Node *node = pass->node;
+    const Work w = prepared(net, node, piece);
     const long C = node->step.in.channels, size = node->from[0]->size;
-    const Due dx = claim(node->from[0]);
+    const Due dx = pass->dx[0];
     float *d = w.wide + w.margin;
-    memset(w.wide, 0, 4 * (w.margin + plane_size(&w.frame) + w.overrun));
+    if (piece.is_new) memset(w.wide, 0, 4 * (w.margin + plane_size(&w.frame) + w.overrun));
     memset(w.change, 0, 4 * w.count * w.period);
-    for (long b = 0; b < batch; b++) {
-        enframe(&w.sums, gradient_of_sums(net, node, &w.results, b, 1), d);
+    EACH_ITEM(b, piece) {
+        enframe(&w.sums, gradient_of_sums(net, node, &w.results, piece, b, 1), d);
         enframe(&w.frame, node->from[0]->result + b * size, w.framed);
         add_to_change(&w, d);
         if (!dx.at) continue;
@@ -133,9 +152,17 @@ static void backward(Network *net, Node *node, int batch) {
         unframe(&w.frame, w.back, dx.at + b * size, dx.add);
     }
     for (long e = 0; e < w.count; e++)
-        for (long j = 0; j < w.period; j += C) copy(w.kernel + e * C, w.change + e * w.period + j, C, j > 0);
-    commit(net, node->step.weight, 0, w.count * C, w.kernel);
-    commit_bias(net, node, &w.results);
+        for (long j = 0; j < w.period; j += C) copy(term_of(w.kernel_change, piece) + e * C, w.change + e * w.period + j, C, j > 0);
+    close_term(w.kernel_change, piece);
+}
+
+static void backward(Network *net, Node *node, int batch) {
+    const Pass pass = {net, node, {claim(node->from[0])}, 0};
+    const Work w = work_in(net, node, ROOMS(net, node, 0));
+    const long pieces = pieces_in(net, &node->step, batch);
+    split(&pass, backward_examples, batch, pieces);
+    commit_terms(&pass, node->step.weight, w.kernel_change, pieces);
+    commit_bias(&pass, &w.results, pieces);
 }
 
 const Operator depthwise_operator = {lay, forward, backward, 0};

@@ -94,8 +94,8 @@ static double class_loss(const float *z, long classes, long label, float weight,
     return weight * (log(total) - (z[label] - best[0]));
 }
 
-double detection_loss(const Network *net, Shape out, const float *z, const float *objects, float rate, float *d) {
-    const Work w = work_in(out, &(Room){net->local[0].base, 0});
+double detection_loss(const Network *net, Room scratch, Shape out, const float *z, const float *objects, float rate, float *d) {
+    const Work w = work_in(out, &scratch);
     const long size = size_of(out), count = net->about.label_size * sizeof(float) / sizeof(Object);
     memset(w.targets, 0, 4 * size), memset(w.owner, 0, 4 * pixels_of(out));
     for (long i = 0; i < size; i += out.channels)

@@ -4,6 +4,7 @@
 #include "detection.h"
 #include "functions.h"
 #include "network.h"
+#include "pieces.h"
 #include "vectors.h"
 
 /* Return the loss for logits z and the class number y, and write `rate` times its gradient to d. */
@@ -47,21 +48,35 @@ static double by_number(int kind, const float *z, const float *y, long count, fl
     return loss;
 }
 
-double mean_loss(const Network *net, const Node *last, int batch) {
+/* A row has one weight: it is a step with its class, or else an example or a step with all its numbers. */
+typedef struct { long each, terms; double *losses; } Rows; /* rows of an example; terms of the mean; the sum of each piece */
+
+static void add_rows(const Pass *pass, Piece piece) {
+    const Network *net = pass->net;
+    const Node *last = pass->node;
     const Description *about = &net->about;
-    const int is_detector = about->loss >= CENTRES;
-    /* A row has one weight: it is a step with its class, or else an example or a step with all its numbers. */
-    const long each = about->loss == SOFTMAX ? about->label_size : most(1, about->factor_size), size = last->size / each;
-    const long labels = about->label_size / each, terms = (net->is_private ? 1 : batch) * (is_detector ? 1 : about->label_size);
+    const Rows *rows = pass->more;
+    const long size = last->size / rows->each, labels = about->label_size / rows->each;
     double loss = 0;
-    for (long row = 0; row < batch * each; row++) {
-        const long given = net->first * each + row;
-        const float factor = about->factor_size ? net->factors[given] : 1, own_rate = net->rate * factor / terms;
+    EACH_ITEM(row, piece) {
+        const long given = net->first * rows->each + row;
+        const float factor = about->factor_size ? net->factors[given] : 1, own_rate = net->rate * factor / rows->terms;
         const float *z = last->result + row * size, *y = net->labels + given * labels;
         float *d = last->due + row * size;
         if (about->loss == SOFTMAX) loss += factor * softmax_cross_entropy(z, *y, size, own_rate, d);
-        else if (is_detector) loss += factor * detection_loss(net, last->step.out, z, y, own_rate, d);
+        else if (about->loss >= CENTRES) loss += factor * detection_loss(net, net->local[piece.thread], last->step.out, z, y, own_rate, d);
         else loss += factor * by_number(about->loss, z, y, size, own_rate, d);
     }
+    rows->losses[piece.index] = loss;
+}
+
+double mean_loss(Network *net, Node *last, int batch) {
+    const Description *about = &net->about;
+    const long each = about->loss == SOFTMAX ? about->label_size : most(1, about->factor_size);
+    const long terms = (net->is_private ? 1 : batch) * (about->loss >= CENTRES ? 1 : about->label_size);
+    const long pieces = pieces_for(net, batch * each, 4 * last->size / each);
+    double losses[MOST_PIECES], loss = 0;
+    split(&(Pass){.net = net, .node = last, .more = &(Rows){each, terms, losses}}, add_rows, batch * each, pieces);
+    for (long i = 0; i < pieces; i++) loss += losses[i];
     return loss / terms;
 }

@@ -64,22 +64,22 @@ static int share_slots(Network *net) {
     return count;
 }
 
-/* Set all pointers of `net` to places in `room`; return the number of bytes needed. */
-static int64_t lay(Network *net, Room room) {
+/* Set all pointers of `net` to places in `room`; return the number of bytes needed. A copy shares what Python writes with its `original`. */
+static int64_t lay(Network *net, const Network *original, Room room) {
     const Description *about = &net->about;
     const int64_t batch = about->batch;
     Room local = {0, 0};
     long most_shared = 0, most_local = 0;
     connect(net);
-    net->nodes[0].result = floats(&room, about->input_size * batch);
-    net->labels = floats(&room, about->label_size * batch);
-    net->factors = floats(&room, about->factor_size * batch);
-    net->noise = floats(&room, about->noise_size);
-    for (Weight *w = about->weights; w < about->weights + about->weight_count; w++) w->values = floats(&room, w->size);
+    net->nodes[0].result = original ? original->nodes[0].result : floats(&room, about->input_size * batch);
+    net->labels = original ? original->labels : floats(&room, about->label_size * batch);
+    net->factors = original ? original->factors : floats(&room, about->factor_size * batch);
+    net->noise = original ? original->noise : floats(&room, about->noise_size);
+    for (Weight *w = about->weights; !original && w < about->weights + about->weight_count; w++) w->values = floats(&room, w->size);
     for (Weight *w = about->weights; w < about->weights + about->weight_count; w++) w->gradient = floats(&room, w->size);
     EACH_NODE {
         Rooms rooms = {{0, 0}, {0, 0}, {0, 0}};
-        node->result = floats(&room, node->size * batch);
+        node->result = original && node->step.operator == CONSTANT ? original->nodes[node - net->nodes].result : floats(&room, node->size * batch);
         if (is_curved(&node->step)) node->slopes = floats(&room, node->size * batch);
         if (node->operator->lay) node->operator->lay(net, node, &rooms);
         node->own.base = (uintptr_t)take(&room, (int64_t)rooms.own.used);
@@ -104,7 +104,21 @@ static int64_t make(void *head, uintptr_t base, const Description *about) {
     Network *net = head;
     net->about = *about;
     net->nodes = (Node *)(net + 1);
-    return lay(net, (Room){base, (uintptr_t)head_bytes(about)});
+    return lay(net, 0, (Room){base, (uintptr_t)head_bytes(about)});
+}
+
+/* The same for a copy of a network, whose head also has its weights' structures. */
+static int64_t make_copy(void *head, uintptr_t base, const Network *original) {
+    const long weight_bytes = original->about.weight_count * sizeof(Weight);
+    Network *net = head;
+    Room room = {base, (uintptr_t)(head_bytes(&original->about) + parts_of(weight_bytes, 64) * 64)};
+    long numbers = 0;
+    net->about = original->about, net->about.batch = net->about.threads = 1;
+    net->about.weights = memcpy((char *)head + head_bytes(&net->about), original->about.weights, weight_bytes);
+    net->nodes = (Node *)(net + 1);
+    for (int i = 0; i < net->about.weight_count; i++) numbers += net->about.weights[i].size;
+    net->clipped = take(&room, 4 * numbers);
+    return lay(net, original, room);
 }
 
 /* Return a number that changes with the shared structures, and must be equal in C and Python. */
@@ -125,4 +139,18 @@ void PUBLIC(network_make)(void *memory, const Description *about, float **addres
     make(memory, (uintptr_t)memory, about);
     *addresses++ = net->labels, *addresses++ = net->factors, *addresses++ = net->noise;
     for (int i = 0; i <= about->step_count; i++) *addresses++ = net->nodes[i].result;
+}
+
+/* Return the number of bytes that a copy of a network needs; 0 if there is not enough memory. */
+int64_t PUBLIC(network_copy_bytes)(const Network *net) {
+    void *head = calloc(1, head_bytes(&net->about) + net->about.weight_count * sizeof(Weight));
+    const int64_t bytes = head ? make_copy(head, 0, net) : 0;
+    free(head);
+    return bytes;
+}
+
+/* Create a thread's copy in `memory`, which must have `network_copy_bytes` zeros and be aligned to 64. */
+void PUBLIC(network_make_copy)(Network *net, int thread, void *memory) {
+    make_copy(memory, (uintptr_t)memory, net);
+    net->copies[thread] = memory;
 }

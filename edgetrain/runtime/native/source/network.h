@@ -101,11 +101,13 @@ struct Network {
     Node *nodes;                                /* [0] is the input */
     float *labels, *factors, *noise;
     Room shared, local[MOST_THREADS];
+    Network *copies[MOST_THREADS];              /* for DP-SGD: each has room for one example, and shares the input and the weights */
+    int32_t *clipped;                           /* in a copy: its share of DP-SGD's sum */
     /* Of the pass in progress: */
     int32_t training, mode;
     int32_t is_private;                         /* gradients are wanted for each example */
     int32_t first;                              /* index of the pass's first example in the input */
-    int32_t has_unknown_id;                     /* an embedding got an id for which it has no row */
+    _Atomic int32_t has_unknown_id;             /* an embedding got an id for which it has no row */
     float rate, share;                          /* the factors of the gradients, and of the statistics' changes */
 };
 
@@ -124,11 +126,11 @@ static inline Due claim(Node *source) {
     source->has_due = 1;
     return due;
 }
-/* Return where a source's gradient is added, after clearing it if it has none yet. */
-static inline float *cleared_due(Node *source, int batch) {
-    const Due due = claim(source);
-    if (due.at && !due.add) memset(due.at, 0, 4 * batch * source->size);
+/* Return where a gradient is added, after clearing `count` numbers from `begin` on if it has none yet. */
+static inline float *cleared(Due due, long begin, long count) {
+    if (due.at && !due.add) memset(due.at + begin, 0, 4 * count);
     return due.at;
 }
+static inline float *cleared_due(Node *source, int batch) { return cleared(claim(source), 0, batch * source->size); }
 
 #endif

@@ -1,15 +1,18 @@
 /* Secret discrete Gaussian noise, computed with whole numbers only. `noise.py` explains the method, makes the tables and proves the
-   bound. A key gives the same numbers for any L. */
+   bound. A key gives the same numbers for any L, and for any number of threads. */
 #include <stdint.h>
 #include <string.h>
 #include "chacha.h"
 #include "linkage.h"
+#include "threads.h"
 #include "vectors.h"
 
 /* A number's first word has, from its lowest bit: a column of the alias table, a height in it, the sign, and SPARE_BITS of the place. */
 enum { COLUMN_BITS = 10, HEIGHT_BITS = 11, SIGN_BIT = COLUMN_BITS + HEIGHT_BITS, SPARE_BITS = 31 - SIGN_BIT };
 enum { COLUMNS = 1 << COLUMN_BITS, REST = COLUMNS - 1, MOST_STRIPS = 4096 };
 enum { BATCH = 2 * PAGE, PROPOSALS = PAGE / 4 }; /* numbers, and points for the rest, that are drawn together */
+/* Numbers that use one section of the key's stream, and the bits that count its blocks. They need about 2^12 of those 2^32 blocks. */
+enum { SECTION = 64 * BATCH, SECTION_BITS = 32 };
 
 /* The class `Tables` of `noise.py`. */
 typedef struct {
@@ -71,15 +74,26 @@ INLINE void draw(const Tables *tables, Stream *stream, Reserve *reserve, int64_t
     }
 }
 
-/* Overwrite `out` with the noise of a key of 32 bytes. */
-void PUBLIC(noise_fill)(const Tables *tables, const uint8_t *key, int64_t *out, int64_t count) {
-    Stream stream = {.block = 0};
-    Reserve reserve;
-    memcpy(stream.key, key, sizeof stream.key);
-    reserve.count = 0;
-    for (int64_t begin = 0; begin < count; begin += BATCH) {
-        const int size = count - begin < BATCH ? (int)(count - begin) : BATCH;
-        if (tables->shift > SPARE_BITS + 16) draw(tables, &stream, &reserve, out + begin, size, 1);
-        else draw(tables, &stream, &reserve, out + begin, size, 0);
+typedef struct { const Tables *tables; const uint8_t *key; int64_t *out, count; } Noise;
+
+static void draw_sections(const void *given, Piece piece) {
+    const Noise *noise = given;
+    for (long section = piece.first; section < piece.first + piece.count; section++) {
+        const int64_t end = least(noise->count, (section + 1) * SECTION);
+        Stream stream = {.block = (uint64_t)section << SECTION_BITS};
+        Reserve reserve;
+        memcpy(stream.key, noise->key, sizeof stream.key);
+        reserve.count = 0;
+        for (int64_t begin = section * SECTION; begin < end; begin += BATCH) {
+            const int size = (int)least(BATCH, end - begin);
+            if (noise->tables->shift > SPARE_BITS + 16) draw(noise->tables, &stream, &reserve, noise->out + begin, size, 1);
+            else draw(noise->tables, &stream, &reserve, noise->out + begin, size, 0);
+        }
     }
+}
+
+/* Overwrite `out` with the noise of a key of 32 bytes. */
+void PUBLIC(noise_fill)(const Tables *tables, const uint8_t *key, int64_t *out, int64_t count, int threads) {
+    const long sections = parts_of(count, SECTION);
+    parallel(threads, sections, least(sections, MOST_OF_JOB), draw_sections, &(Noise){tables, key, out, count});
 }

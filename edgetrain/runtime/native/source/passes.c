@@ -1,4 +1,4 @@
-/* Run a network's steps forward and backward. Single-threaded; results are reproducible on one type of processor. */
+/* Run a network's steps forward and backward. Results are reproducible on one type of processor. */
 #include "passes.h"
 #include "linkage.h"
 #include "losses.h"
@@ -54,3 +54,6 @@ int PUBLIC(network_had_unknown_id)(Network *net) {
     net->has_unknown_id = 0;
     return had;
 }
+
+/* Return how many jobs of a step have had several pieces. */
+int64_t PUBLIC(network_splits)(const Network *net, int step) { return net->nodes[step + 1].splits; }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "network.h"
 #include "operators.h"
+#include "pieces.h"
 #include "room.h"
 #include "vectors.h"
 
@@ -84,10 +85,10 @@ static void lay(const Network *net, const Node *node, Rooms *rooms) {
     if (node->step.operator == MAX_POOLING) floats(&rooms->own, node->size * net->about.batch);
 }
 
-static void forward(Network *net, Node *node, int batch) {
+static void forward(const Pass *pass, Piece piece) {
+    const Node *node = pass->node;
     const Step *s = &node->step;
-    (void)net;
-    for (long b = 0; b < batch; b++) {
+    EACH_ITEM(b, piece) {
         const float *x = node->from[0]->result + b * node->from[0]->size;
         float *y = node->result + b * node->size;
         if (s->operator == MAX_POOLING) pool_highest(s->window, s->in, s->out, x, y, (float *)node->own.base + b * node->size);
@@ -95,11 +96,11 @@ static void forward(Network *net, Node *node, int batch) {
     }
 }
 
-static void backward(Network *net, Node *node, int batch) {
+static void backward(const Pass *pass, Piece piece) {
+    const Node *node = pass->node;
     const Step *s = &node->step;
-    const Due dx = claim(node->from[0]);
-    (void)net;
-    for (long b = 0; b < batch; b++) {
+    const Due dx = pass->dx[0];
+    EACH_ITEM(b, piece) {
         const Due one = {dx.at + b * node->from[0]->size, dx.add};
         const float *due = node->due + b * node->size;
         if (s->operator == MAX_POOLING) unpool_highest(s->window, s->in, s->out, due, (float *)node->own.base + b * node->size, one);
@@ -107,4 +108,4 @@ static void backward(Network *net, Node *node, int batch) {
     }
 }
 
-const Operator pooling_operator = {lay, forward, backward, 0};
+BY_EXAMPLES(pooling_operator, lay, forward, backward, 0);

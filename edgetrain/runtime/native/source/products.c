@@ -87,11 +87,11 @@ INLINE const int32_t *offsets(Axis axis, long first, long count, int32_t *room) 
     return room;
 }
 INLINE long origin(Axis axis, long first) { return axis.at ? 0 : first * axis.step; }
-/* Return the size of about equal parts of `count` that are at most `limit`. */
-INLINE long even_part(long count, long limit) { return count <= limit ? count : parts_of(count, parts_of(count, limit)); }
+
+long panel_columns(const Product *p) { return even_part(parts_of(p->columns, L), WIDEST) * L; }
 
 void pack(const Product *p, float *to) {
-    const long widest = even_part(parts_of(p->columns, L), WIDEST);
+    const long widest = panel_columns(p) / L;
     for (long n = 0; n < p->columns; n += widest * L) {
         const long columns = least(widest * L, p->columns - n), step = padded(columns);
         float *panel = to + n * padded(p->depth);
@@ -100,22 +100,22 @@ void pack(const Product *p, float *to) {
     }
 }
 
-void multiply_fetching(const Product *p, const float *ahead, long fetched) {
+void multiply_region(const Product *p, Region region, const float *ahead, long fetched) {
     vf panel[PANEL / L];
     int32_t rows[MOST_ROWS], outs[MOST_ROWS], depths[MOST_DEPTH];
-    const long widest = even_part(parts_of(p->columns, L), WIDEST), tall = even_part(p->rows, MOST_ROWS);
+    const long widest = panel_columns(p) / L, tall = even_part(region.bottom - region.top, MOST_ROWS);
     const long deep = padded(even_part(p->depth, least(MOST_DEPTH, PANEL / L / widest / L * L)));
     Block block = {.ahead = (uintptr_t)ahead};
     if (fetched) block.ahead_step = least(64, 4 * fetched / (parts_of(p->rows, HEIGHT(WIDEST)) * p->depth * parts_of(p->columns, widest * L)));
-    for (long m = 0; m < p->rows; m += tall) {
-        const long height = least(tall, p->rows - m);
+    for (long m = region.top; m < region.bottom; m += tall) {
+        const long height = least(tall, region.bottom - m);
         block.rows = offsets(p->a_rows, m, height, rows), block.outs = offsets(p->c_rows, m, height, outs);
         for (long k = 0; k < p->depth; k += deep) {
             block.depth = least(deep, p->depth - k);
             block.depths = offsets(p->a_depth, k, block.depth, depths);
             block.a = p->a + origin(p->a_rows, m) + origin(p->a_depth, k);
             block.add = p->add || k;
-            for (long n = 0; n < p->columns; n += widest * L) {
+            for (long n = region.left; n < region.right; n += widest * L) {
                 const long columns = least(widest * L, p->columns - n), width = parts_of(columns, L);
                 const long count = parts_of(height, HEIGHT(width)), low = height / count, higher = height % count;
                 const int is_scattered = p->b_step > width * L && count > 1 && block.depth * p->b_step > PANEL / 2;

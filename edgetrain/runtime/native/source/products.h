@@ -23,9 +23,16 @@ typedef struct {
     int b_packed;                               /* `pack` has written b */
 } Product;
 
-/* Compute a product. A row's result does not depend on the other rows, or on their number. Meanwhile `count` floats from `ahead` on are
-   fetched into the second-level cache, for the next product. */
-void multiply_fetching(const Product *product, const float *ahead, long count) LINKED(multiply_fetching);
+/* Rows and columns of a product's result. `left` and `right` are multiples of `panel_columns`, or its end. */
+typedef struct { long top, bottom, left, right; } Region;
+long panel_columns(const Product *product) LINKED(panel_columns);
+
+/* Compute a region of a product. A row's result depends neither on the region nor on the other rows, or on their number. Meanwhile
+   `count` floats from `ahead` on are fetched into the second-level cache, for the next product. */
+void multiply_region(const Product *product, Region region, const float *ahead, long count) LINKED(multiply_region);
+static inline void multiply_fetching(const Product *product, const float *ahead, long count) {
+    multiply_region(product, (Region){0, product->rows, 0, product->columns}, ahead, count);
+}
 static inline void multiply(const Product *product) { multiply_fetching(product, product->b, 0); }
 /* Write a product's b to `padded(columns) * padded(depth)` floats, in the order in which it is read. That pays if many products use it. */
 void pack(const Product *product, float *to) LINKED(pack);

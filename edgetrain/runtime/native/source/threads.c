@@ -139,7 +139,10 @@ static void start(Seat *seat) {
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     seat->state = AWAKE;
-    if (pthread_create(&thread, &settings, help, seat)) seat->state = ABSENT, seat->crew->retry_at = now() + RETRY;
+    if (pthread_create(&thread, &settings, help, seat)) {
+        seat->state = ABSENT;
+        seat->crew->retry_at = now() + RETRY;
+    }
     pthread_sigmask(SIG_SETMASK, &before, 0);
     pthread_attr_destroy(&settings);
 }
@@ -149,7 +152,7 @@ static void await_helpers(Crew *crew) {
     for (const int64_t begin = now(); crew->unfinished && now() - begin < WAKEFUL;) relax();
     if (!crew->unfinished) return;
     pthread_mutex_lock(&crew->lock);
-    while (crew->seats->state = ASLEEP, crew->unfinished) pthread_cond_wait(&crew->seats->wake, &crew->lock);
+    for (crew->seats->state = ASLEEP; crew->unfinished; crew->seats->state = ASLEEP) pthread_cond_wait(&crew->seats->wake, &crew->lock);
     crew->seats->state = AWAKE;
     pthread_mutex_unlock(&crew->lock);
 }

@@ -90,19 +90,19 @@ INLINE void tiles_up(const int T, const float *P, const int K, const int M, cons
     for (long tile = 0; tile < t->count; tile++) {
         const Square s = square_of(t, M, t->first + tile);
         float *to = v.at + tile * v.row;
-        fetch_ahead(t, M, t->first + tile, x);
-        if (is_whole(K, s)) for (long c = 0; c < s.column; c += L) square_up(T, P, K, 1, x + c, s, to + c, v.apart);
-        else for (long c = 0; c < s.column; c += L) square_up(T, P, K, 0, x + c, s, to + c, v.apart);
+        if (t->channels == s.column) fetch_ahead(t, M, t->first + tile, x);
+        if (is_whole(K, s)) for (long c = 0; c < t->channels; c += L) square_up(T, P, K, 1, x + c, s, to + c, v.apart);
+        else for (long c = 0; c < t->channels; c += L) square_up(T, P, K, 0, x + c, s, to + c, v.apart);
     }
 }
 INLINE void tiles_down(const int T, const float *P, const int K, const int M, const Tiles *t, Transformed v, const float *bias, float *y, const int add) {
     for (long tile = 0; tile < t->count; tile++) {
         const Square s = square_of(t, M, t->first + tile);
         const float *from = v.at + tile * v.row;
-        for (long c = 0; c < s.column; c += L) {
+        for (long c = 0; c < t->channels; c += L) {
             const vf shift = bias ? V(bias + c) : ZERO;
-            if (is_whole(K, s) && s.column - c >= L) square_down(T, P, K, 1, from + c, v.apart, shift, y + c, s, L, add);
-            else square_down(T, P, K, 0, from + c, v.apart, shift, y + c, s, s.column - c, add);
+            if (is_whole(K, s) && t->channels - c >= L) square_down(T, P, K, 1, from + c, v.apart, shift, y + c, s, L, add);
+            else square_down(T, P, K, 0, from + c, v.apart, shift, y + c, s, t->channels - c, add);
         }
     }
 }

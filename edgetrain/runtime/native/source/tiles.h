@@ -10,8 +10,9 @@
 typedef struct { float *at; long row, apart; } Transformed;
 /* A block of a kernel, [R R][rows][columns]. */
 typedef struct { float *at; long rows, columns, row, apart; } Filters;
-/* `count` tiles from `first` on, of packed images with `down` x `right` tiles each. The first tile begins `top` and `left` before an image. */
-typedef struct { Shape shape; long top, left, down, right, first, count; } Tiles;
+/* `count` tiles from `first` on, of packed images with `down` x `right` tiles each. The first tile begins `top` and `left` before an image.
+   Only the first `channels` of each pixel are used. */
+typedef struct { Shape shape; long top, left, down, right, first, count, channels; } Tiles;
 
 typedef struct {
     int kernel, tile;

@@ -3,6 +3,7 @@
 #include <math.h>
 #include "functions.h"
 #include "network.h"
+#include "pieces.h"
 #include "vectors.h"
 
 /* Change a weight by `factor` times its gradient, plus `pull` times its distance from the anchor, plus its constant. */
@@ -46,12 +47,12 @@ void update(const Rule *rule, const Weight *weight, long begin, long count, cons
     follow_rule(rule, weight, begin, count, gradient, 1, rule->pull);
 }
 
-/* Add the proximal term to a weight's stored gradient, and return the sum of its squares. */
-static double pulled_squares(const Weight w, float pull) {
+/* Add the proximal term to numbers of a weight's stored gradient, and return the sum of its squares. */
+static double pulled_squares(const Weight w, long first, long count, float pull) {
     enum { SUMMED = 64 * L }; /* numbers that are summed in float32 */
     double total = 0;
-    for (long begin = 0; begin < w.size; begin += SUMMED) {
-        const long end = least(begin + SUMMED, w.size);
+    for (long begin = first; begin < first + count; begin += SUMMED) {
+        const long end = least(begin + SUMMED, first + count);
         vf sum = ZERO;
         for (long i = begin; i < end; i += L) {
             vf g = get(w.gradient + i, end - i);
@@ -65,16 +66,30 @@ static double pulled_squares(const Weight w, float pull) {
     return total;
 }
 
-void update_all(const Network *net) {
-    const Rule *rule = net->about.rule;
-    const Weight *const first = net->about.weights, *const end = first + net->about.weight_count;
-    double squares = 0;
-    for (const Weight *w = first; rule->longest > 0 && w < end; w++) if (!w->is_statistic) squares += pulled_squares(*w, rule->pull);
-    const float factor = sqrt(squares) > rule->longest ? (float)(rule->longest / sqrt(squares)) : 1;
-    for (const Weight *w = first; w < end; w++) {
-        if (w->is_statistic) for (long i = 0; i < w->size; i++) w->values[i] -= w->gradient[i];
-        else follow_rule(rule, w, 0, w->size, w->gradient, factor, rule->longest > 0 ? 0 : rule->pull);
+static void square_piece(const Pass *pass, Piece piece) {
+    const Description *about = &pass->net->about;
+    double sum = 0;
+    EACH_STRETCH(s, pass->net, piece)
+        if (!about->weights[s.weight].is_statistic) sum += pulled_squares(about->weights[s.weight], s.begin, s.count, about->rule->pull);
+    ((double *)pass->more)[piece.index] = sum;
+}
+
+static void update_piece(const Pass *pass, Piece piece) {
+    const Rule *rule = pass->net->about.rule;
+    EACH_STRETCH(s, pass->net, piece) {
+        const Weight *w = &pass->net->about.weights[s.weight];
+        if (w->is_statistic) for (long i = s.begin; i < s.begin + s.count; i++) w->values[i] -= w->gradient[i];
+        else follow_rule(rule, w, s.begin, s.count, w->gradient + s.begin, *(const float *)pass->more, rule->longest > 0 ? 0 : rule->pull);
     }
+}
+
+void update_all(Network *net) {
+    const Rule *rule = net->about.rule;
+    double of_pieces[MOST_PIECES], squares = 0;
+    const long pieces = rule->longest > 0 ? split_weights(&(Pass){.net = net, .more = of_pieces}, square_piece) : 0;
+    for (long i = 0; i < pieces; i++) squares += of_pieces[i];
+    const float factor = sqrt(squares) > rule->longest ? (float)(rule->longest / sqrt(squares)) : 1;
+    split_weights(&(Pass){.net = net, .more = &factor}, update_piece);
 }
 
 void commit(const Network *net, int weight, long begin, long count, float *change) {
@@ -85,6 +100,23 @@ void commit(const Network *net, int weight, long begin, long count, float *chang
     }
     if (net->mode == UPDATE) update(net->about.rule, w, begin, count, change);
     else copy((net->mode == DESCEND ? w->values : w->gradient) + begin, change, count, net->mode != STORE);
+}
+
+typedef struct { int weight; Terms terms; long pieces; } Gradient;
+enum { COMMITTED = 1024 }; /* numbers whose sum stays in the first-level cache */
+
+static void commit_piece(const Pass *pass, Piece piece) {
+    const Gradient *g = pass->more;
+    EACH_ITEM(i, piece) {
+        const long begin = i * COMMITTED, count = least(COMMITTED, g->terms.size - begin);
+        commit(pass->net, g->weight, begin, count, added_terms(g->terms, g->pieces, begin, count));
+    }
+}
+
+void commit_terms(const Pass *pass, int weight, Terms terms, long pieces) {
+    const long blocks = parts_of(terms.size, COMMITTED);
+    const Pass inner = {.net = pass->net, .node = pass->node, .more = &(Gradient){weight, terms, pieces}};
+    split(&inner, commit_piece, blocks, pieces_for(pass->net, blocks, COMMITTED * pieces));
 }
 
 Due destination(const Network *net, int weight) {

@@ -43,6 +43,8 @@ INLINE long least(long a, long b) { return a < b ? a : b; }
 INLINE long most(long a, long b) { return a > b ? a : b; }
 /* Return how many parts of `size` cover `count`. */
 INLINE long parts_of(long count, long size) { return (count + size - 1) / size; }
+/* Return the size of about equal parts of `count` that are at most `limit`. */
+INLINE long even_part(long count, long limit) { return count <= limit ? count : parts_of(count, parts_of(count, limit)); }
 /* Round `count` up to whole vectors. */
 INLINE long padded(long count) { return parts_of(count, L) * L; }
 
