@@ -11,6 +11,7 @@ from pathlib import Path
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.library import Library
 from tests.unit.engines import cases, fuzzing, rules
+from tests.unit.engines.splitting import magnified
 
 ROOT = Path(__file__).parents[3]
 
@@ -29,7 +30,9 @@ def counts_of(done: subprocess.CompletedProcess) -> dict[str, int]:
 def main(path: str, first: str, end: str, *folders: str) -> None:
     library, stored = Library(Path(path)), [cases.Case.load(Path(folder)) for folder in folders]
     for case in stored:
-        engine, other = (NativeEngine(library, case.spec) for _ in range(2))
+        other = NativeEngine(library, case.spec)
+        with magnified():
+            engine = NativeEngine(library, case.spec, threads=2)
         cases.check(engine, case)
         in_numpy = rules.InNumPy(other, case.spec)
         rules.check_steps(engine, in_numpy, case, "all but clipping", sizes=(2, case.spec.program_batch + 1))

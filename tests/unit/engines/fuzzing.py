@@ -24,6 +24,7 @@ from edgetrain.runtime.native.layout import LOSSES, laid_out
 from edgetrain.runtime.native.shapes import GATES, KINDS, Image, Misfit, image_of
 from tests.unit.engines.cases import batch_of, set_weights
 from tests.unit.engines.rules import RULES, KnownNoise, rule_of
+from tests.unit.engines.splitting import FINEST, magnified
 
 #: A larger network is only laid out.
 MOST_BYTES = 4 << 20
@@ -261,7 +262,7 @@ def fuzz(library, seeds: range, originals: Sequence[TaskSpec] = ()) -> Counter:
         ):
             counts["too large"] += 1
             continue
-        with np.errstate(all="ignore"):
-            run(NativeEngine(library, spec), spec, seed)
+        with np.errstate(all="ignore"), magnified(rng.choice((1, FINEST))):
+            run(NativeEngine(library, spec, threads=rng.choice((1, 3))), spec, seed)
         counts.update({"run", spec.loss, *(step.operator for step in spec.plan)})
     return counts

@@ -561,6 +561,12 @@ PLANNED: dict[str, Entry] = {
     "large tiles": Entry(lambda: tiled((12, 11), 29, conv(31, 3, activation="tanh"))),
     # more than 8,192 channels times filters, with a remainder in both
     "tiles in blocks": Entry(lambda: tiled((4, 8), 67, conv(131, 3, activation="tanh"))),
+    # kernels whose blocks or products threads share, each with a pool, and one with a border
+    "large kernels": Entry(
+        lambda: tiled(
+            (8, 8), 67, conv(131, 3), layers.MaxPooling2D((1, 2)), conv(35, 3, strides=2), layers.MaxPooling2D((2, 1))
+        )
+    ),
     **{loss: with_loss(loss, "regression", (3,)) for loss in OF_NUMBERS},
     **{loss: with_loss(loss, "multilabel", (3,)) for loss in OF_FLAGS},
     "a single logit": with_loss("binary_crossentropy", "classification", (), 1, labels=("no", "yes")),

@@ -10,11 +10,12 @@ if load_library() is None:
     pytest.skip("there is no engine in C for this machine: make install builds it", allow_module_level=True)
 
 
+@pytest.mark.parametrize("threads", [1, 3])
 @pytest.mark.parametrize("kind", [np.random.PCG64, np.random.PCG64DXSM, np.random.Philox])
-def test_the_numbers_and_all_later_ones_are_numpys(kind):
+def test_the_numbers_and_all_later_ones_are_numpys(kind, threads):
     ours, theirs = (np.random.Generator(kind(7)) for _ in range(2))
     for size in (FEWEST, FEWEST + 1, FEWEST + 2, 3, 100_001, FEWEST + 5, FEWEST + 5):
         out = np.full(size + 1, -1, np.float32)
-        fill_uniform(load_library(), ours, out[:-1])
+        fill_uniform(load_library(), ours, out[:-1], threads)
         np.testing.assert_array_equal(out, [*theirs.random(size, np.float32), -1])
     np.testing.assert_array_equal(ours.permutation(50), theirs.permutation(50))

@@ -37,9 +37,9 @@ def drawn(sigma, size, key=KEY):
     return out
 
 
-def pages(key):
+def pages(key, section=0):
     """Yield the stream of the package `cryptography` in the order of `chacha.h`."""
-    stream = Cipher(algorithms.ChaCha20(key, bytes(16)), None).encryptor()
+    stream = Cipher(algorithms.ChaCha20(key, (section << 32).to_bytes(16, "little")), None).encryptor()
     while True:
         yield np.frombuffer(stream.update(bytes(1024)), "<u4").reshape(16, 16).T.tobytes()
 
@@ -58,9 +58,9 @@ def number_at(tables, strip, bits, negative):
     return -start_and_place - 1 if negative else start_and_place
 
 
-def expected_numbers(tables, key):
+def expected_numbers(tables, key, section=0):
     """Yield the numbers that noise.c should draw."""
-    stream, reserve, further_bytes = pages(key), [], 4 if tables.shift > 26 else 2
+    stream, reserve, further_bytes = pages(key, section), [], 4 if tables.shift > 26 else 2
     while True:
         batch = b"".join(islice(stream, 2 + further_bytes // 2))
         words, further = np.frombuffer(batch[:2048], "<u4"), np.frombuffer(batch[2048:], f"<u{further_bytes}")
@@ -118,6 +118,14 @@ def test_the_stream_is_that_of_rfc_8439():
 @pytest.mark.parametrize("sigma", SIGMAS)
 def test_the_numbers_follow_from_the_stream_of_another_implementation(sigma):
     assert drawn(sigma, 30_001).tolist() == list(islice(expected_numbers(tables_of(sigma), KEY), 30_001))
+
+
+@pytest.mark.parametrize("threads", [1, 3])
+def test_each_section_has_its_own_part_of_the_stream(threads):
+    section, out = 2**15, np.empty(3 * 2**15 + 500, np.int64)
+    SecretNoise(2.0**24).fill(out, KEY, threads)
+    for number, part in enumerate(np.split(out, range(section, len(out), section))):
+        assert part.tolist() == list(islice(expected_numbers(tables_of(2.0**24), KEY, number), len(part)))
 
 
 @pytest.mark.parametrize("sigma", [2.0**24, 2.0**50 - 1])
