@@ -18,6 +18,7 @@ import signal
 import site
 import socket
 import sys
+import types
 
 #: Linux's F_SETSIG, which the `fcntl` module lacks.
 F_SETSIG = 10
@@ -97,19 +98,32 @@ def serve_function() -> None:
     run(config.handler, Client(config.api_address, config.use_thread_polling))
 
 
-def serve_forks(orders: socket.socket) -> None:
-    """Fork, and wait for forks, as ordered. Returns in the forks only."""
+def preload() -> list[str]:
+    """Import the modules that forks share. Return the top-level names of all modules that were looked for, found or not."""
+    sought = set(sys.modules)
+    recorder = types.SimpleNamespace(find_spec=lambda name, *_: sought.add(name))
+    sys.meta_path.insert(0, recorder)
     gc.disable()  # a collection would leave gaps in shared pages, and each fork would copy the pages to fill them
     for name in os.environ.pop(PRELOADED, "").split():
         with contextlib.suppress(Exception):  # the function that imports it will report the error
             importlib.import_module(name)
+    sys.meta_path.remove(recorder)
     gc.freeze()
     gc.enable()
+    return sorted({name.partition(".")[0] for name in sought})
+
+
+def serve_forks(orders: socket.socket) -> str:
+    """Fork, and wait for forks, as ordered. Returns in the forks only: the folder of the function's layers."""
+    sought = preload()
     while True:
         message, descriptors, _, _ = socket.recv_fds(orders, ORDER_BYTES, 2)
         if not message:
             os._exit(0)
         order = json.loads(message)
+        if "sought" in order:
+            orders.send(json.dumps(sought).encode())
+            continue
         if "wait" in order:
             _, status = os.waitpid(order["wait"], 0)
             orders.send(json.dumps(os.waitstatus_to_exitcode(status)).encode())
@@ -118,7 +132,8 @@ def serve_forks(orders: socket.socket) -> None:
         if pid == 0:
             orders.close()
             os.close(int(sys.argv[1]))
-            return become(order["variables"], *descriptors)
+            become(order["variables"], order["opt"], *descriptors)
+            return str(order["opt"])
         with contextlib.suppress(OSError):  # the fork has already done it
             os.setpgid(pid, pid)
         for descriptor in descriptors:
@@ -126,7 +141,7 @@ def serve_forks(orders: socket.socket) -> None:
         orders.send(json.dumps(pid).encode())
 
 
-def become(variables: dict[str, str], pipe: int, output: int) -> None:
+def become(variables: dict[str, str], opt: str, pipe: int, output: int) -> None:
     """Continue as a separate process with the variables and the output of a function."""
     os.setpgid(0, 0)
     die_with_parent(pipe)
@@ -139,7 +154,7 @@ def become(variables: dict[str, str], pipe: int, output: int) -> None:
     if brings_its_own(os.listdir()):  # noqa: PTH208 (pathlib costs every cold start)
         os.set_inheritable(pipe, True)
         program = sys.orig_argv[: -len(sys.argv) + 1]
-        os.execv(program[0], [*program, str(pipe), sys.argv[2]])  # noqa: S606 (no shell is wanted)
+        os.execv(program[0], [*program, str(pipe), opt])  # noqa: S606 (no shell is wanted)
 
 
 def brings_its_own(names: list[str]) -> bool:
@@ -152,10 +167,13 @@ def main() -> None:
     """Run as a function's process or as a fork server."""
     pipe, opt, *orders = sys.argv[1:]
     die_with_parent(int(pipe))
+    without_layers = list(sys.path)
     keep_packages_read_only(opt)
     find_layers(opt)
-    if orders:
-        serve_forks(socket.socket(fileno=int(orders[0])))
+    if orders and (own := serve_forks(socket.socket(fileno=int(orders[0])))) != opt:
+        sys.path[:] = without_layers
+        keep_packages_read_only(own)
+        find_layers(own)
     serve_function()
 
 

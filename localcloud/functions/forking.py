@@ -1,7 +1,7 @@
 """Start function processes as forks of a process that has already imported the common modules.
 
-Starting Python, boto3 and the project's layers takes longer than most functions run. A fork server does it once for all functions with
-the same layers. Each function process is a fork with its own variables, folder and output.
+Starting Python, boto3 and the project's layers takes longer than most functions run. A fork server does it once for all functions whose
+layers have the same files for these modules. Each function process is a fork with its own variables, folder, layers and output.
 """
 
 import json
@@ -10,7 +10,7 @@ import signal
 import socket
 import subprocess
 import threading
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
@@ -46,6 +46,7 @@ class ForkServer:
 
     def __init__(self, command: Sequence[str | Path], opt: Path, variables: Mapping[str, str]) -> None:
         self._lock, self._counting = threading.Lock(), threading.Lock()
+        self._opt, self._fitting = opt, {opt: True}
         self.needs = 0  # processes not yet waited for, including those about to start
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with theirs, pipes() as made:
@@ -65,20 +66,30 @@ class ForkServer:
         with self._counting:
             self.needs += more
 
-    def fork(self, variables: Mapping[str, str]) -> Forked:
-        """Start a process with these variables.
+    def fits(self, opt: Path) -> bool:
+        """Return whether this server would have imported the same files with the layers in `opt`. One that has ended fits no others."""
+        if opt not in self._fitting:
+            try:
+                sought = self._ask({"sought": True})
+            except OSError:
+                return False
+            self._fitting[opt] = files_for(sought, opt) == files_for(sought, self._opt)
+        return self._fitting[opt]
+
+    def fork(self, opt: Path, variables: Mapping[str, str]) -> Forked:
+        """Start a process with these layers and variables.
 
         Raises:
             OSError: this server has ended.
         """
         with pipes() as made:
-            pid = self._ask({"variables": dict(variables)}, made.theirs, made.printing)
+            pid = self._ask({"opt": str(opt), "variables": dict(variables)}, made.theirs, made.printing)
         return Forked(pid, made.lifeline, made.output, self)
 
     def wait(self, pid: int) -> int:
         """Return the exit status of a process. If this server was killed, the process counts as killed, too."""
         try:
-            return self._ask({"wait": pid})
+            return int(self._ask({"wait": pid}))
         except OSError:
             return -signal.SIGKILL
 
@@ -89,23 +100,23 @@ class ForkServer:
         os.close(self._lifeline)
         self._process.wait()
 
-    def _ask(self, order: Mapping[str, Any], *descriptors: int) -> int:
+    def _ask(self, order: Mapping[str, Any], *descriptors: int) -> Any:
         with self._lock:
             socket.send_fds(self._orders, [json.dumps(order).encode()], descriptors)
-            answer = self._orders.recv(64)
+            answer = self._orders.recv(bootstrap.ORDER_BYTES)
         if not answer:
             raise BrokenPipeError
-        return int(answer)
+        return json.loads(answer)
 
 
 class ForkServers:
-    """Fork servers: one for each combination of layers and of variables that take effect when Python starts."""
+    """Fork servers: one for each combination of preloaded files and of variables that take effect when Python starts."""
 
     def __init__(self, preloaded: Sequence[str] = PRELOADED) -> None:
         """`preloaded` are modules that each server imports for its forks."""
         self._preloaded = " ".join(preloaded)
         self._lock = threading.Lock()
-        self._servers: dict[Hashable, ForkServer] = {}
+        self._servers: dict[tuple[Hashable, Path], ForkServer] = {}
         self._closed = False
 
     def start(self, runtime: Runtime, opt: Path, variables: Mapping[str, str]) -> Forked:
@@ -114,19 +125,22 @@ class ForkServers:
         Raises:
             PoolClosed: the servers are closed.
         """
-        first = at_start(variables)
-        key = (runtime, opt, frozenset(first.items()))
-        command = (runtime.python, runtime.bootstrap)
+        first = at_start(variables, opt)
+        kind, command = (runtime, frozenset(first.items())), (runtime.python, runtime.bootstrap)
+        with self._lock:
+            known = [(folder, server) for (other, folder), server in self._servers.items() if other == kind]
+        home = next((folder for folder, server in known if server.fits(opt)), opt)
+        key = kind, home
 
         def make() -> ForkServer:
-            return ForkServer(command, opt, {**first, bootstrap.PRELOADED: self._preloaded})
+            return ForkServer(command, home, {**first, bootstrap.PRELOADED: self._preloaded})
 
         server = self._server(key, make)
         try:
-            return server.fork(variables)
+            return server.fork(opt, variables)
         except OSError:  # it was killed, or closed because it was idle
             self._leave_out(lambda worker: worker is server)
-            return self._server(key, make).fork(variables)
+            return self._server(key, make).fork(opt, variables)
 
     def close(self) -> None:
         """End all servers."""
@@ -134,7 +148,7 @@ class ForkServers:
             self._closed = True
         self._leave_out(lambda _: True)
 
-    def _server(self, key: Hashable, make: Callable[[], ForkServer]) -> ForkServer:
+    def _server(self, key: tuple[Hashable, Path], make: Callable[[], ForkServer]) -> ForkServer:
         """Return the server for this key, and mark it as needed."""
         if key not in self._servers:
             self._leave_out(lambda server: not server.needs)  # usually one with the layers of an earlier deployment
@@ -155,9 +169,26 @@ class ForkServers:
             server.close()
 
 
-def at_start(variables: Mapping[str, str]) -> dict[str, str]:
-    """Return the variables that a fork server needs, without the function's own folder, because functions share the server."""
+def at_start(variables: Mapping[str, str], opt: Path) -> dict[str, str]:
+    """Return the variables that a fork server needs, without the function's folder and without folders that its layers lack."""
     chosen = {name: value for name, value in variables.items() if name.startswith(AT_START)}
     task = variables["LAMBDA_TASK_ROOT"]
     folders = [folder for folder in chosen.get(LIBRARIES, "").split(os.pathsep) if not folder.startswith(task)]
-    return chosen | {LIBRARIES: os.pathsep.join(folders)}
+    existing = [folder for folder in folders if not Path(folder).is_relative_to(opt) or Path(folder).exists()]
+    return chosen | {LIBRARIES: os.pathsep.join(existing)}
+
+
+def files_for(modules: Collection[str], opt: Path) -> dict[Path, int | Path]:
+    """Identify the files that the layers in `opt` have for these top-level modules: those of one layer are hard links to the same inodes.
+
+    Symbolic links and `.pth` files can refer to other layers, so they are identified by their full paths.
+    """
+    folders = [*opt.glob("python"), *opt.glob("python/lib/python*/site-packages")]
+    entries = [entry for folder in folders for entry in folder.glob("*")]
+    used = [entry for entry in entries if entry.name.partition(".")[0] in modules or entry.suffix == ".pth"]
+    return {
+        path.relative_to(opt): path if path.is_symlink() or path.suffix == ".pth" else path.stat().st_ino
+        for entry in used
+        for path in (entry, *entry.rglob("*"))
+        if path.is_symlink() or path.is_file()
+    }

@@ -21,6 +21,18 @@ from localcloud.tests.waiting import eventually
 
 PID = "import os\n\ndef handler(event, context):\n    return os.getpid()\n"
 PARENT_PID = "import os\n\ndef handler(event, context):\n    return os.getppid()\n"
+#: Replaces a package that fork servers import. It has an optional dependency.
+PRELOADED = "try:\n    import speedups\nexcept ImportError:\n    speedups = None\n"
+SEES = """
+import os, pydantic
+try:
+    import said
+except ImportError:
+    import pydantic.late as said
+
+def handler(event, context):
+    return os.getppid(), getattr(said, "WORD", None), pydantic.speedups is not None
+"""
 WAITS = """
 import ctypes, os, pathlib, signal, subprocess
 
@@ -111,6 +123,33 @@ def test_functions_with_the_same_layers_are_forks_of_one_process(deployment: Dep
 
 
 @needs_forks
+def test_functions_share_a_fork_server_but_only_see_their_own_layers(deployment: Deployment) -> None:
+    common = layer({"python/pydantic/__init__.py": PRELOADED, "python/pydantic/late.py": ""})
+    extras = {
+        "one": {"python/said.py": "WORD = 1"},
+        "plain": {},
+        "two": {f"python/lib/python3.{sys.version_info.minor}/site-packages/said.py": "WORD = 2"},
+        "optional": {"python/speedups.py": ""},
+        "patched": {"python/pydantic/late.py": "WORD = 3"},
+        "libraries": {"lib/libnone.so": ""},
+        "paths": {"python/more.pth": "more", "python/more/said.py": "WORD = 4"},
+    }
+    answers = {}
+    for name in extras:
+        deployment.deploy(f"sees-{name}", SEES, layers=(common, layer({"readme": name, **extras[name]})))
+        answers[name] = deployment.answer(f"sees-{name}")
+    assert {name: (server == answers["one"][0], *seen) for name, (server, *seen) in answers.items()} == {
+        "plain": (True, None, False),
+        "one": (True, 1, False),
+        "two": (True, 2, False),
+        "optional": (False, None, True),
+        "patched": (False, 3, False),
+        "libraries": (False, None, False),
+        "paths": (False, 4, False),
+    }
+
+
+@needs_forks
 def test_a_fork_server_that_was_killed_is_replaced(deployment: Deployment) -> None:
     old = deployment.deploy("orphan", PARENT_PID)
     server = deployment.answer("orphan")
@@ -125,10 +164,10 @@ def test_a_fork_server_that_was_killed_is_replaced(deployment: Deployment) -> No
 def test_an_unused_fork_server_ends(deployment: Deployment) -> None:
     servers = []
     for number in (1, 2):
-        changed = layer({"python/said.py": f"WORD = {number}\n"})
+        changed = layer({"python/pydantic.py": f"WORD = {number}\n"})
         deployment.deploy("relayered", PARENT_PID, layers=(changed,), revision=str(number))
         servers.append(deployment.answer("relayered"))
-    deployment.deploy("other-layers", PARENT_PID, layers=(layer({"python/other.py": ""}),))
+    deployment.deploy("other-layers", PARENT_PID, layers=(layer({"python/numpy.py": ""}),))
     deployment.answer("other-layers")
     assert [is_running(server) for server in servers] == [False, True]
 
