@@ -26,6 +26,8 @@ from edgetrain.support.at_once import map_at_once
 #: 1.5 * 2^52. Added to a float64 of magnitude below 2^51 it rounds half to even and leaves the integer in the low bits.
 MAGIC: Final = np.float64(1.5 * 2.0**52)
 MAGIC_BITS: Final = int(MAGIC.view(np.int64))
+#: Parameters summed at once if reading does not wait, and small reads are therefore cheap: their sums stay in the processor's cache.
+CACHED_CHUNK: Final = 1 << 17
 
 Float32 = npt.NDArray[np.float32]
 Float64 = npt.NDArray[np.float64]
@@ -277,13 +279,14 @@ def _sum(opened: Sequence[_Opened], rules: UpdateRules, sink: Sink, ahead: int, 
     bound = unit / 2 if statistics else number_format.max_abs_delta  # with statistics all was checked before
     wholes = np.zeros(count_of(specs, statistics), np.int64)
     parameters = sum(spec.size for spec in specs)
-    total = np.empty(min(CHUNK, parameters), np.int64)
+    chunk = CHUNK if ahead else min(CHUNK, CACHED_CHUNK)
+    total = np.empty(min(chunk, parameters), np.int64)
     scratch = np.empty(min(BLOCK, parameters), np.float64)
     # The sum of all MAGIC_BITS that are added, subtracted in advance; modulo 2^64 like everything here.
     offset = np.uint64(-len(opened) * MAGIC_BITS % 2**64).view(np.int64)
-    reads = ((entry.reader.read, start, stop - start) for start, stop in chunks(parameters, CHUNK) for entry in opened)
+    reads = ((entry.reader.read, start, stop - start) for start, stop in chunks(parameters, chunk) for entry in opened)
     with closing(read_ahead(reads, len(total), ahead)) as parts:
-        for start, stop in chunks(parameters, CHUNK):
+        for start, stop in chunks(parameters, chunk):
             sums = total[: stop - start]
             sums[:] = offset
             large = list(places(specs, statistics, start, stop))
