@@ -7,7 +7,8 @@ environments (`benchmarks.peers`), which the first use installs. For each progra
 clock, without evaluation), the total run time, and the CPU seconds of all its processes. Peak memory is the sum of their proportional set
 sizes, sampled four times a second in one further pass, because sampling slows programs with many processes. `bare` is two TensorFlow
 processes without a framework: the practical lower bound, and the 1.00 of the ratios.
-Edgetrain's permanent preparations (deployment, program, data) are done before the first pass. Linux only.
+Edgetrain's permanent preparations (deployment, program, data) are done before the first pass. `--write` keeps the rows of peers
+that were not measured. Linux only.
 """
 
 import json
@@ -69,9 +70,8 @@ def summary(passes: list[dict[str, Any]], peak_mb: float) -> dict[str, Any]:
 
 def show(results: Mapping[str, Mapping[str, Any]], network: str, page: Path | None) -> None:
     """Print the table."""
-    table = Table(
-        TABLES[network], "", "s/round", "ratio", "start to end, s", "CPU s", "peak MB", "accuracy", "loss after round 1"
-    )
+    head = "", "s/round", "ratio", "start to end, s", "CPU s", "peak MB", "accuracy", "loss after round 1"
+    table = Table(TABLES[network], *head, order=(BOUND, "flower", *OURS))
     bound = results.get(BOUND, {}).get("seconds_per_round")
     for program, row in results.items():
         ratio = f"{row['seconds_per_round'] / bound:.2f}" if bound else ""

@@ -48,6 +48,6 @@ class MaskedRounds(Construct):
         policy = iam.Policy(self, "Answers", roles=[close.role], statements=statements_of(answers, storage))
         acknowledge_access(answers, policy, storage)
         close.function.node.add_dependency(policy)
-        # Only clients encrypt. With equal layers, the embedded cloud starts both functions from one process, which saves 60 MB.
+        # Only clients encrypt. Both functions that run programs have the same layers.
         for state in ("TrainClient", "EvaluateModel"):
             functions[state].function.add_layers(layers.another("signatures"))

@@ -25,6 +25,8 @@ F_SETSIG = 10
 #: Environment variable with the modules that a fork server imports in advance, if they are installed.
 PRELOADED = "LOCALCLOUD_PRELOADED"
 ORDER_BYTES = 2**17
+#: Returns freed memory to the system. Only glibc has this function.
+TRIM = getattr(ctypes.CDLL(None), "malloc_trim", lambda _padding: None)
 
 
 def die_with_parent(pipe: int) -> None:
@@ -82,13 +84,11 @@ def serve_function() -> None:
     from awslambdaric.lambda_config import LambdaConfigProvider
     from awslambdaric.lambda_runtime_client import LambdaRuntimeClient
 
-    trim = getattr(ctypes.CDLL(None), "malloc_trim", lambda _padding: None)  # only glibc has this function
-
     class Client(LambdaRuntimeClient):  # type: ignore[misc] # it is untyped
         """Returns freed memory to the system before it waits, because the cloud keeps many idle processes."""
 
         def wait_next_invocation(self) -> object:
-            trim(0)
+            TRIM(0)
             return super().wait_next_invocation()
 
     sys.path[0] = os.environ["LAMBDA_TASK_ROOT"]
@@ -110,6 +110,7 @@ def preload() -> list[str]:
     sys.meta_path.remove(recorder)
     gc.freeze()
     gc.enable()
+    TRIM(0)
     return sorted({name.partition(".")[0] for name in sought})
 
 
@@ -167,6 +168,7 @@ def main() -> None:
     """Run as a function's process or as a fork server."""
     pipe, opt, *orders = sys.argv[1:]
     die_with_parent(int(pipe))
+    importlib.import_module("simplejson")  # the runtime client's, and not a layer's: forks share it
     without_layers = list(sys.path)
     keep_packages_read_only(opt)
     find_layers(opt)
