@@ -12,7 +12,7 @@ Dimensions = tuple[int, ...]
 RANK_OF_IMAGE, RANK_OF_KERNEL = 3, 4
 GATES: Final[Mapping[CellKind, int]] = {"simple": 1, "lstm": 4, "gru": 3, "gru_reset_before": 3}
 #: Of `recurrent.c`: the most numbers that it keeps for a unit and a step, and the most by which it lengthens a row.
-KEPT_OF_UNIT, ROW_PADDING = 6, 128
+KEPT_OF_UNIT, ROW_PADDING = 6, 32
 
 
 class Misfit(Exception):
@@ -218,8 +218,8 @@ def _recurrent(step: PlanStep, sources: Sequence[Image], weights: Sequence[Dimen
     for own, count in zip(factors, (series.channels, units), strict=True):
         if own not in (Image(1, 1, count), Image(1, gates, count)):
             raise Misfit(f"its factors are {own}: expected {count} for all gates, or for each of {gates}")
-    row = max(KEPT_OF_UNIT * units, factors[0].size + gates) + ROW_PADDING
-    return Shapes(Image(1, series.width if cell.sequences else 1, units), largest=series.width * row)
+    row = max(KEPT_OF_UNIT * units, factors[0].size) + ROW_PADDING
+    return Shapes(Image(1, series.width if cell.sequences else 1, units), largest=(series.width + 1) * row)
 
 
 _RELU: Final = ("relu", "leak", "cap")

@@ -529,7 +529,9 @@ PLANNED: dict[str, Entry] = {
     "masked cells": Entry(masked_cells, has_ids=True),
     "dropped cells": Entry(dropped_cells),
     # more steps times examples than one product has rows
-    "a long series": Entry(lambda: fan((31, 2), 3, layers.GRU(3, return_sequences=True, go_backwards=True))),
+    "a long series": Entry(lambda: fan((24, 2), 3, layers.GRU(3, return_sequences=True, go_backwards=True))),
+    # more gates' sums than one panel of a product has rows
+    "wide cells": Entry(lambda: fan((2, 2), 3, layers.LSTM(130))),
     "broadcasts": Entry(broadcasts),
     "operations": Entry(operations),
     "joined by operations": Entry(lambda: graph((5,), lambda x: [layers.Dense(5)(x) * x + x])),
