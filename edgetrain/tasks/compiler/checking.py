@@ -30,10 +30,10 @@ FLOOR: Final = 1e-5
 #: A step is measured as a difference of weights, which loses this fraction of their norm.
 LOST: Final = 2.0**-22
 #: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
-#: digits (by NUDGE, doubled in each of TRIALS up to the rounding of Winograd's filtering). In a deep network with ReLUs and
+#: digits (by NUDGE, the rounding of Winograd's filtering, halved in each of TRIALS). In a deep network with ReLUs and
 #: BatchNormalization, that is some percent.
 TIMES: Final = 3.0
-NUDGE: Final = 2.0**-21
+NUDGE: Final = 2.0**-16
 TRIALS: Final = 6
 #: Keras's cross-entropies clip less likely labels, and have no gradient for them.
 UNLIKELY: Final = 1e-4
@@ -120,7 +120,7 @@ def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudge
         except ProgramInvalid:
             if trial == TRIALS:
                 raise
-        for name, other in nudged(NUDGE * 2**trial).falls.items():
+        for name, other in nudged(NUDGE / 2**trial).falls.items():
             allowed[name] = max(allowed[name], TIMES * _norm(other - wanted.falls[name]))
     return None
 

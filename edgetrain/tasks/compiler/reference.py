@@ -87,11 +87,12 @@ class Reference:
     ) -> Step:
         """Return the result of `train_on_batch`. With `nudge`, inputs and weights are first changed by a relative `size`."""
         with self._compiled() as losses:
+            before = {name: variable.numpy() for name, variable in self._variables.items()}
             if nudge is not None:
                 x = np.where(x == np.rint(x), x, x * (1 + size * nudge.standard_normal(x.shape, np.float32)))
-                for variable in self._variables.values():
-                    variable.assign(variable.numpy() * (1 + size * nudge.standard_normal(variable.shape, np.float32)))
-            before = {name: variable.numpy() for name, variable in self._variables.items()}
+                for name, variable in self._variables.items():
+                    before[name] = before[name] * (1 + size * nudge.standard_normal(variable.shape, np.float32))
+                    variable.assign(before[name])
             y: Any = labels.astype(np.float32)
             if self.compiled is not None:
                 truths, outputs = [*map(np.asarray, self.compiled.outputs.truths(y))], declared_outputs(self.model)

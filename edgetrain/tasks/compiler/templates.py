@@ -19,6 +19,7 @@ from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import frozen_with
 from edgetrain.tasks.compiler.checking import compare
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
+from edgetrain.tasks.compiler.differentiating.normalizing import fused_layers
 from edgetrain.tasks.compiler.examples import random_examples
 from edgetrain.tasks.compiler.exporting import slow_because
 from edgetrain.tasks.compiler.freezing import freeze, freeze_general, outputs_of
@@ -80,9 +81,12 @@ def _cut_general(model: Any, spec: TaskSpec, weights: Weights) -> Template:
     """Freeze a model repeatedly until each weight is a separate constant.
 
     If the converter combined weights into other numbers, it is prevented from doing so, which costs an addition in each call: first for
-    weights with one axis, which are short, and often the only obstacle for the others.
+    weights with one axis, which are short, and often the only obstacle for the others. For the batch normalisations of a deep
+    network that is done from the start.
     """
-    computed, network = set[str](), Differentiated(model, spec)
+    normalizing = {id(variable) for layer in fused_layers(model) for variable in layer.variables}
+    computed = {name for name, variable in program_variables(model).items() if id(variable) in normalizing}
+    network = Differentiated(model, spec)
     while True:
         program = freeze_general(model, spec, computed, network=network).program
         blocks = _blocks(program)

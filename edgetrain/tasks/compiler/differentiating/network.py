@@ -23,6 +23,7 @@ from edgetrain.tasks.compiler.differentiating.added_losses import filled
 from edgetrain.tasks.compiler.differentiating.copying import Replacement, Tensor
 from edgetrain.tasks.compiler.differentiating.learning import loss_and_derivative
 from edgetrain.tasks.compiler.differentiating.noise import Noise, numbers_for
+from edgetrain.tasks.compiler.differentiating.normalizing import Normalizing
 from edgetrain.tasks.compiler.differentiating.refusals import check_operators
 from edgetrain.tasks.compiler.differentiating.settings import check_layers, for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
@@ -40,6 +41,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     **warping.REPLACEMENTS,
     **colours.REPLACEMENTS,
     **counting.REPLACEMENTS,
+    **Normalizing().replacements,
 }
 
 
@@ -97,7 +99,9 @@ class Differentiated:
     ) -> tuple[Tensor, list[Tensor]]:
         """Return the masked mean of the loss, and learning_rate * its gradient for each weight; for a statistic its decrease."""
         arguments = [x, y, mask, learning_rate, *([] if factors is None else [factors]), *weights]
-        loss, *gradients = self._step.repeated(arguments, {**REPLACEMENTS, **_random(noise)})
+        loss, *gradients = self._step.repeated(
+            arguments, {**REPLACEMENTS, **Normalizing(mask).replacements, **_random(noise)}
+        )
         return loss, gradients
 
     def _inference(self, batch: int) -> Traced:

@@ -9,6 +9,7 @@ from keras import layers, regularizers
 
 from edgetrain.tasks.compiler.differentiating.added_losses import of_examples, summing
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
+from edgetrain.tasks.compiler.differentiating.normalizing import fused, fused_layers
 from edgetrain.tasks.compiler.differentiating.recurrent import is_usual, written_out
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED, SCOPE, unusable
 from edgetrain.tasks.keras_internals import layers_within
@@ -39,6 +40,8 @@ def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
             if getattr(layer, "activity_regularizer", None) is not None and examples is not None:
                 penalty = _of_examples(layer.activity_regularizer, examples)
                 stack.enter_context(_set(layer, "activity_regularizer", penalty))
+        for layer in fused_layers(model):
+            stack.enter_context(_set(layer, "call", fused(layer, layer.call)))
         for place, layer in enumerate(model.layers):
             stack.enter_context(_set(layer, "call", _scoped(layer.call, f"{SCOPE}{place}")))
         yield

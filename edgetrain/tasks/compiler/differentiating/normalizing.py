@@ -1,0 +1,113 @@
+"""Batch normalisation in the training of deep networks, with few operators.
+
+Keras's own call and its gradient are more than a hundred operators for each layer, which are most of the time of a deep network's build.
+Here a trace has one operator for a layer and one for its gradient, and the program about thirty.
+
+S. Ioffe, C. Szegedy: "Batch Normalization: Accelerating Deep Network Training by Reducing Internal Covariate Shift" (2015), section 3.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from math import prod
+from typing import Any, Final
+
+import tensorflow as tf
+from keras import layers
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
+from edgetrain.tasks.keras_internals import layers_within
+
+#: Models with fewer layers build quickly with Keras's operators. They keep those, and so the hashes by which sites have approved them.
+DEEP: Final = 16
+#: The axes of [batch, height, width, channels] over which statistics are taken.
+PIXELS: Final = (0, 1, 2)
+#: Is in the names of the operators of `fused`, which tells them from those of a user's own layer.
+NAME: Final = "batch-statistics"
+
+
+def fused_layers(model: Any) -> list[Any]:
+    """Return the layers of a model for which `fused` is used."""
+    in_cells = {
+        id(one) for layer in layers_within(model) if isinstance(layer, layers.RNN) for one in layers_within(layer)
+    }
+    usual = [
+        layer
+        for layer in layers_within(model)
+        if type(layer) is layers.BatchNormalization
+        and layer.trainable
+        and not getattr(layer, "renorm", False)
+        and id(layer) not in in_cells
+    ]
+    return usual if len(usual) >= DEEP else []
+
+
+def fused(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
+    """Return a function that calls a layer in training on the channels of images. Otherwise, and with a mask, it uses `call`."""
+
+    def called(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
+        if not training or mask is not None or layer.axis not in (-1, len(inputs.shape) - 1):
+            return call(inputs, training=training, mask=mask)
+        batch, *inner, channels = inputs.shape
+        is_image = len(inputs.shape) == len(PIXELS) + 1
+        answer, _, _, mean, variance, _ = tf.raw_ops.FusedBatchNormV3(
+            x=inputs if is_image else tf.reshape(inputs, [batch, prod(inner), 1, channels]),
+            scale=layer.gamma.value if layer.scale else tf.ones([channels]),
+            offset=layer.beta.value if layer.center else tf.zeros([channels]),
+            mean=(nothing := tf.constant([])),
+            variance=nothing,
+            epsilon=layer.epsilon,
+            name=NAME,
+        )
+        for moving, statistic in ((layer.moving_mean, mean), (layer.moving_variance, variance)):
+            moving.assign(moving.value * layer.momentum + statistic * (1.0 - layer.momentum))
+        return answer if is_image else tf.reshape(answer, inputs.shape)
+
+    return called
+
+
+class Normalizing:
+    """Writes out the operators of `fused` for a batch in which `examples` is 1 for an example and 0 for padding.
+
+    Padding is normalised, too, but does not count for the statistics. Without `examples` there is none.
+    """
+
+    def __init__(self, examples: Tensor | None = None) -> None:
+        self._examples = examples
+        self._shares = dict[int, Tensor]()
+
+    @property
+    def replacements(self) -> Mapping[str, Replacement]:
+        """Return the replacements of TensorFlow's operator and of its gradient."""
+        return {"FusedBatchNormV3": _if_ours(self._forward), "FusedBatchNormGradV3": _if_ours(self._backward)}
+
+    def _forward(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        """Return the result, the statistics twice as TensorFlow does, and the centred input for `_backward`."""
+        x, scale, offset, *_ = inputs
+        shares = self._shares_for(x)
+        mean = tf.reduce_sum(x * shares, PIXELS)
+        centred = x - mean
+        variance = tf.reduce_sum(tf.square(centred) * shares, PIXELS)
+        gain = scale * tf.math.rsqrt(variance + operation.get_attr("epsilon"))
+        return [centred * gain + offset, mean, variance, mean, variance, centred]
+
+    def _backward(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        """Return the gradients of the input, the scale and the offset. TensorFlow's two further results are empty."""
+        d, x, scale, _, variance, centred = inputs
+        inverse = tf.math.rsqrt(variance + operation.get_attr("epsilon"))
+        of_offset, of_scale = tf.reduce_sum(d, PIXELS), tf.reduce_sum(d * centred, PIXELS) * inverse
+        through_statistics = (centred * (of_scale * inverse) + of_offset) * self._shares_for(x)
+        nothing = tf.constant([])
+        return [(d - through_statistics) * (scale * inverse), of_scale, of_offset, nothing, nothing]
+
+    def _shares_for(self, x: Tensor) -> Tensor:
+        """Return [batch, 1, 1, 1]: the weight that a pixel of each example has in a mean."""
+        pixels = prod(x.shape[1:-1])
+        if self._examples is None:
+            return 1 / (x.shape[0] * pixels)
+        if pixels not in self._shares:
+            count = tf.maximum(tf.reduce_sum(self._examples), 1.0) * pixels
+            self._shares[pixels] = tf.reshape(self._examples / count, [-1, 1, 1, 1])
+        return self._shares[pixels]
+
+
+def _if_ours(replacement: Replacement) -> Replacement:
+    return lambda operation, inputs: (replacement if NAME in operation.name else again)(operation, inputs)
