@@ -27,7 +27,8 @@ Arrays = Mapping[str, Array]
 #: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0.
 TOLERANCE: Final = 0.005
 FLOOR: Final = 1e-5
-#: A step is measured as a difference of weights, which loses this fraction of their norm.
+#: A step is measured as a difference of weights, which loses this fraction of their norm. A gradient whose terms cancel, such as that
+#: of a bias before a batch normalisation, is left with up to this fraction of the whole step.
 LOST: Final = 2.0**-22
 #: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
 #: digits (by NUDGE, the rounding of Winograd's filtering, halved in each of TRIALS). In a deep network with ReLUs and
@@ -101,7 +102,8 @@ def _check_step(
     spec, nudge = engines[0].spec, np.random.default_rng(SEED)
     labels, wanted = _likely_step(reference, spec, x, labels, factors)
     y = {spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
-    allowed = {name: LOST * _norm(weight) for name, weight in weights.items()}
+    whole = _norm(np.array([*map(_norm, wanted.falls.values())]))
+    allowed = {name: LOST * (_norm(weight) + whole) for name, weight in weights.items()}
     for engine in engines:
         outcome = engine.train_on(
             weights, x, y, ClientSettings(), [(np.arange(len(x)), 1.0)], draws=cast("Any", _Constant())

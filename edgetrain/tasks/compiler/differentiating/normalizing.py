@@ -94,9 +94,10 @@ class Normalizing:
         d, x, scale, _, variance, centred = inputs
         inverse = tf.math.rsqrt(variance + operation.get_attr("epsilon"))
         of_offset, of_scale = tf.reduce_sum(d, PIXELS), tf.reduce_sum(d * centred, PIXELS) * inverse
-        through_statistics = (centred * (of_scale * inverse) + of_offset) * self._shares_for(x)
-        nothing = tf.constant([])
-        return [(d - through_statistics) * (scale * inverse), of_scale, of_offset, nothing, nothing]
+        shares, nothing = self._shares_for(x), tf.constant([])
+        of_centred = (d - centred * (of_scale * inverse) * shares) * (scale * inverse)
+        of_mean = tf.reduce_sum(of_centred, PIXELS)  # summed anew, so that the rounding of the mean cancels
+        return [of_centred - of_mean * shares, of_scale, of_offset, nothing, nothing]
 
     def _shares_for(self, x: Tensor) -> Tensor:
         """Return [batch, 1, 1, 1]: the weight that a pixel of each example has in a mean."""

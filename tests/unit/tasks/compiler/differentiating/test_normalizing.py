@@ -1,0 +1,72 @@
+"""Batch normalisation in deep networks: few operators, with Keras's results."""
+
+import hashlib
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.tasks.compiler.building import build_program
+from edgetrain.tasks.compiler.differentiating import normalizing
+from edgetrain.tasks.files.loading import task_of_model
+
+
+def every_form():
+    from keras import Input, Model, layers
+
+    image = Input((4, 4, 3))
+    x = layers.BatchNormalization(momentum=0.7, epsilon=0.01)(layers.Conv2D(4, 3, padding="same")(image))
+    x = layers.BatchNormalization(axis=1)(layers.Activation("tanh")(x))
+    x = layers.BatchNormalization(scale=False)(layers.Dense(5, "tanh")(layers.Reshape((16, 4))(x)))
+    x = layers.BatchNormalization(trainable=False)(x)
+    x = layers.BatchNormalization(center=False)(layers.Dense(6, "tanh")(layers.Flatten()(x)))
+    return Model(image, layers.Dense(3)(x))
+
+
+def stack(depth):
+    from keras import Input, Sequential, layers
+
+    pairs = ((layers.Dense(4, "tanh"), layers.BatchNormalization()) for _ in range(depth))
+    return Sequential([Input((5,)), *(layer for pair in pairs for layer in pair), layers.Dense(3)])
+
+
+@pytest.fixture
+def written_out(monkeypatch):
+    """Take every model for a deep one, and collect the shapes of the inputs whose gradients are written out."""
+    shapes, backward = [], normalizing.Normalizing._backward
+
+    def recorded(self, operation, inputs):
+        shapes.append(tuple(inputs[0].shape[1:]))
+        return backward(self, operation, inputs)
+
+    monkeypatch.setattr(normalizing, "DEEP", 1)
+    monkeypatch.setattr(normalizing.Normalizing, "_backward", recorded)
+    return shapes
+
+
+def test_every_form_trains_as_in_keras(written_out):
+    built = build_program(task_of_model(every_form, "forms"))  # compares a full and a short batch with Keras
+    assert sorted(written_out) == [(1, 1, 6), (4, 4, 4), (16, 1, 5)]
+    assert len(built.spec.statistics) == 8
+    assert keys.TEMPLATE_FILE in built.files
+
+
+def test_the_check_notices_padding_in_the_statistics(written_out, monkeypatch):
+    from edgetrain.errors import ProgramInvalid
+
+    monkeypatch.setattr(normalizing.Normalizing, "_shares_for", lambda _, x: x.shape[-1] / x.shape.num_elements())
+    with pytest.raises(ProgramInvalid, match="gradients of the program"):
+        build_program(task_of_model(lambda: stack(1), "padded"))
+
+
+def test_only_a_deep_network_is_written_out():
+    assert normalizing.fused_layers(stack(normalizing.DEEP - 1)) == []
+    deep = stack(normalizing.DEEP)
+    assert len(normalizing.fused_layers(deep)) == normalizing.DEEP
+    deep.layers[1].trainable = False
+    assert normalizing.fused_layers(deep) == []
+
+
+def test_a_shallow_network_keeps_the_files_that_sites_approve():
+    built = build_program(task_of_model(lambda: stack(2), "shallow"))
+    approved = built.files[keys.PROGRAM_FILE] + built.files[keys.SPEC_FILE]
+    assert hashlib.sha256(approved).hexdigest() == "1a36f1a140409afcb96b63de7156fa84bceda94f7fb069c91e84cdcfdbfc3602"
