@@ -12,30 +12,34 @@ Times = Mapping[str, Sequence[float]]
 
 
 def step_figures(times: Mapping[str, Times], steps: int) -> dict[str, Any]:
-    """Return a network's figures: by processor time on one core, and by elapsed time on all. Clients are named `WORKER/CLIENT`."""
-    one, every = (_fastest(times["seconds"], f"program {cores}") for cores in (ONE, ALL))
+    """Return a network's figures: by processor time on one core, and by elapsed time on all. Clients are named `WORKER/CLIENT`.
+
+    A peer that is faster with one thread than with several may use one on all cores, too.
+    """
+    cpu, elapsed = times["cpu_seconds"], times["seconds"]
+    one = {kind: _fastest(cpu, f"{kind} {ONE}/") for kind in ("program", *PEERS)}
+    every = {"program": _fastest(elapsed, f"program {ALL}/")} | {peer: _fastest(elapsed, f"{peer} ") for peer in PEERS}
     return {
         "steps": steps,
-        "one_core": _compared(times["cpu_seconds"], ONE, steps),
-        "all_cores": _compared(times["seconds"], ALL, steps) | {"speed_up": ratio(times["seconds"], one, every)},
+        "one_core": _compared(cpu, one, steps),
+        "all_cores": _compared(elapsed, every, steps) | {"speed_up": ratio(elapsed, one["program"], every["program"])},
     }
 
 
-def _compared(times: Times, cores: str, steps: int) -> dict[str, Any]:
-    clients = {kind: _fastest(times, f"{kind} {cores}") for kind in ("program", *PEERS)}
+def _compared(times: Times, clients: Mapping[str, str], steps: int) -> dict[str, Any]:
     ms = {kind: milliseconds(times[client], steps) for kind, client in clients.items()}
     faster = min(PEERS, key=ms.__getitem__)
     return {
         "step_milliseconds": ms,
-        "torch_format": clients["torch"].partition("/")[2],
+        "best_clients": {peer: clients[peer].removesuffix("/") for peer in PEERS},
         "faster_peer": faster,
         "ratio_faster_peer": ratio(times, clients["program"], clients[faster]),
     }
 
 
-def _fastest(times: Times, worker: str) -> str:
-    """Return the worker's client with the lowest median."""
-    return min((name for name in times if name.startswith(f"{worker}/")), key=lambda n: statistics.median(times[n]))
+def _fastest(times: Times, beginning: str) -> str:
+    """Return the client with the lowest median among those whose names have this beginning."""
+    return min((name for name in times if name.startswith(beginning)), key=lambda name: statistics.median(times[name]))
 
 
 def share_of_peak(row: Mapping[str, Any], peak: float) -> float:

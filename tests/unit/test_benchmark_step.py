@@ -73,13 +73,17 @@ def test_options_select_what_is_measured(given, names, settings):
 @pytest.mark.parametrize(("tensorflow", "faster", "ratio"), [(4.0, "torch", 0.5), (1.25, "tensorflow", 0.8)])
 def test_the_reference_is_the_faster_peer_in_its_better_format(tensorflow, faster, ratio):
     one = figures(tensorflow)["one_core"]
-    assert (one["faster_peer"], one["ratio_faster_peer"], one["torch_format"]) == (faster, ratio, "last")
+    assert (one["faster_peer"], one["ratio_faster_peer"], one["best_clients"]["torch"]) == (
+        faster,
+        ratio,
+        f"torch {ONE}/last",
+    )
 
 
-def test_all_cores_are_compared_by_elapsed_time():
+def test_on_all_cores_each_peer_counts_with_its_best_elapsed_time():
     assert figures()["all_cores"] == {
-        "step_milliseconds": {"program": 50, "tensorflow": 250, "torch": 400},
-        "torch_format": "plain",
+        "step_milliseconds": {"program": 50, "tensorflow": 250, "torch": 300},
+        "best_clients": {"tensorflow": f"tensorflow {ALL}", "torch": f"torch {ONE}/last"},
         "faster_peer": "tensorflow",
         "ratio_faster_peer": 0.2,
         "speed_up": 4,
@@ -108,7 +112,7 @@ def test_the_page_gets_a_network_and_keeps_the_settings(tmp_path, monkeypatch):
         pages.standing(page, name).splitlines()[2] for name in ("step_networks", "step_cores", "step_build", "step")
     ] == [
         "| `118k` | 100.0 | 400.0 | 200.0 | 0.50 | C | 25% |",
-        "| `118k` | 50.0 | 250.0 | 400.0 | 0.20 | 4.00 |",
+        "| `118k` | 50.0 | 250.0 | 300.0 | 0.20 | 4.00 |",
         "| `118k` | 1,234 | 2.5 | 9.0 | 6.0 | 1.50 |",
         "| `118k` | 0.50 | 5.00 | 70 | 700 |",
     ]
