@@ -1,7 +1,6 @@
 """A task's Keras model with its optimiser: trains an epoch, measures, and has the state that a checkpoint keeps."""
 
 import math
-import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
@@ -16,8 +15,10 @@ from edgetrain.detection.centres import with_mirrored
 from edgetrain.detection.views import GENTLE, STRONG, Views, stacked
 from edgetrain.errors import TrainingJobInvalid
 from edgetrain.runtime.features import Features, Seen
+from edgetrain.runtime.loading import load
 from edgetrain.runtime.metrics.evaluation import scores_of
 from edgetrain.runtime.weighting import weighting_of
+from edgetrain.support.cores import usable_cores
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import built_model
 from training_jobs.hyperparameters import Hyperparameters
@@ -28,8 +29,6 @@ WARM_UP_STEPS: Final = 100
 LOSSES_AT_ONCE: Final = 128
 #: The last epochs have no mosaics, so that training ends on pictures like those that the model will see: one in this many.
 PLAIN_EPOCHS: Final = 10
-#: Processors for each thread of the frozen layers. LiteRT's idle threads spin, and would take their time from the steps.
-PROCESSORS_PER_THREAD: Final = 4
 
 Array = npt.NDArray[Any]
 
@@ -99,7 +98,7 @@ class Learner:
         self._weights = self.weights_of(y, sample_weight)
         # One picture is enough work for a call, and fills a batch of any size without a remainder.
         called = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
-        front = None if halves is None else _interpreter(halves.front, called)
+        front: Any = None if halves is None else _interpreters(halves.front, called)
         self._trained, self._measured = Features(front, called, limits.JOB_FEATURES_BYTES), Features(front, called)
         self._infer = tf.function(partial(self._head, training=False))
         #: The features and the labels of all fixed views of the training examples.
@@ -255,14 +254,11 @@ def _filled(examples: int, size: int) -> Array:
     return np.arange(-(-examples // size) * size) % examples
 
 
-def _interpreter(front: Any, spec: TaskSpec) -> Any:
+def _interpreters(front: Any, spec: TaskSpec) -> Any:
     """Return LiteRT with a model's frozen layers, which it computes several times as fast as TensorFlow."""
-    from ai_edge_litert.interpreter import Interpreter
-
     from edgetrain.tasks.compiler.exporting import export_front
 
-    threads = max(1, (os.cpu_count() or 1) // PROCESSORS_PER_THREAD)
-    return Interpreter(model_content=export_front(front, spec), num_threads=threads)
+    return load(export_front(front, spec), usable_cores())
 
 
 def gpus() -> list[str]:

@@ -73,3 +73,9 @@ Stack = Annotated[
         show_default=False,
     ),
 ]
+Cores = Annotated[
+    int | None,
+    typer.Option(
+        min=1, metavar="N", help="Train and evaluate on at most this many cores (default: all).", show_default=False
+    ),
+]

@@ -12,11 +12,12 @@ from edgetrain.datasets.one_client import ClientExamples, for_the_owner
 from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, own_test_set
-from edgetrain.device.memory import usable_memory
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.owner.data import as_setting, examples_in, folder_of, read_by_trainer
 from edgetrain.runtime.own_data import OwnData
 from edgetrain.runtime.programs import Program
+from edgetrain.support.cores import limited_to
+from edgetrain.support.memory import usable_memory
 from edgetrain.text.folders import files_below
 from edgetrain.text.printable import shortened
 from edgetrain.text.remarks import Remarks
@@ -41,9 +42,15 @@ class DataFolder:
     """
 
     def __init__(
-        self, folder: Path, say: Callable[[str], None], settings: SiteData | None = None, *, may_be_own: bool = False
+        self,
+        folder: Path,
+        say: Callable[[str], None],
+        settings: SiteData | None = None,
+        *,
+        may_be_own: bool = False,
+        cores: int | None = None,
     ) -> None:
-        """Read the files, with the `settings` of a policy if there is one.
+        """Read the files, with the `settings` of a policy if there is one, on at most `cores`.
 
         Raises:
             DataFileInvalid: there is none, or one is invalid.
@@ -52,10 +59,11 @@ class DataFolder:
         self._words = as_in_a_policy if settings is None else as_setting
         self._told, self._decoded = set[str](), Decoded()
         self._read: tuple[TaskSpec, ClientExamples] | None = None
-        self._may_be_own, self._is_own = may_be_own, False
+        self._may_be_own, self._is_own, self._cores = may_be_own, False, cores
         self._marks = self._look()
         try:
-            self._open(None)
+            with limited_to(cores):
+                self._open(None)
         except DataFileInvalid as error:
             if not self._marks or any(file.suffix.lower() in USUAL for file in self._marks):
                 raise
@@ -70,7 +78,8 @@ class DataFolder:
             marks = self._look()
             if marks != self._marks:
                 self._marks = marks
-                self._open(None if self._read is None else self._read[0])
+                with limited_to(self._cores):
+                    self._open(None if self._read is None else self._read[0])
         except (DataFileInvalid, OSError) as error:  # a file may be deleted meanwhile
             self._say(f"{error}; training continues with the previous data")
 

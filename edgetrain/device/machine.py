@@ -1,5 +1,6 @@
 """Read the state of this machine from Linux or macOS; rounds select clients by it."""
 
+import math
 import os
 import re
 import subprocess
@@ -14,6 +15,8 @@ from edgetrain.device.conditions import Condition
 SUPPLIES: Final = Path("/sys/class/power_supply")
 #: Linux's state of a battery -> whether the machine is on mains power. `Unknown` says neither.
 CHARGING: Final = {"Charging": True, "Full": True, "Not charging": True, "Discharging": False}
+#: The time constant of the system's first load average.
+LOAD_SECONDS: Final = 60
 #: Prints the source of power and the batteries on macOS.
 POWER_REPORT: Final = ("/usr/bin/pmset", "-g", "batt")
 
@@ -21,9 +24,16 @@ POWER_REPORT: Final = ("/usr/bin/pmset", "-g", "batt")
 class Machine:
     """This machine."""
 
-    def __init__(self, supplies: Path = SUPPLIES, load: Callable[[], tuple[float, ...]] = os.getloadavg) -> None:
-        """`load` returns the average number of runnable programs, beginning with that of the last minute."""
-        self._supplies, self._load = supplies, load
+    def __init__(
+        self,
+        supplies: Path = SUPPLIES,
+        load: Callable[[], tuple[float, ...]] = os.getloadavg,
+        times: Callable[[], os.times_result] = os.times,
+    ) -> None:
+        """`load` returns the average number of runnable threads, beginning with that of the last minute; `times` this process's times."""
+        self._supplies, self._load, self._times = supplies, load, times
+        #: This process's part of the last minute's load, and the times at which it was computed.
+        self._own, self._seen = 0.0, times()
 
     def availability(self, examples: int) -> Availability:
         """Return what is known; a machine without a battery reports no battery."""
@@ -46,9 +56,17 @@ class Machine:
         """Return the first condition that is not met. A machine without a battery is always on mains power."""
         if Condition.CHARGING in wanted and availability.charging is False:
             return Condition.CHARGING
-        if Condition.IDLE in wanted and self._load()[0] >= (os.cpu_count() or 1):
+        if Condition.IDLE in wanted and self._load_of_others() >= (os.cpu_count() or 1):
             return Condition.IDLE
         return None
+
+    def _load_of_others(self) -> float:
+        """Return the last minute's load without this process and its children, whose processor time is averaged in the same way."""
+        now = self._times()
+        if (seconds := now.elapsed - self._seen.elapsed) > 0:
+            busy, kept = (sum(now[:4]) - sum(self._seen[:4])) / seconds, math.exp(-seconds / LOAD_SECONDS)
+            self._own, self._seen = kept * self._own + (1 - kept) * busy, now
+        return self._load()[0] - self._own
 
     def _batteries(self) -> Iterator[Path]:
         """Yield the machine's own batteries, and not those of a mouse."""

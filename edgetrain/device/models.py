@@ -16,13 +16,13 @@ from edgetrain.detection.detections import Detection
 from edgetrain.device.api import Told
 from edgetrain.device.disk import Disk
 from edgetrain.device.doubts import Doubts
-from edgetrain.device.memory import usable_memory
 from edgetrain.device.offers import Offer, checked_offer, checked_order
 from edgetrain.device.releases import Releases
 from edgetrain.device.state import State, StateFile, Trial
 from edgetrain.errors import EdgetrainError, InputInvalid, ModelDiverged, ReleaseRefused, SelfTestFailed
 from edgetrain.prediction.answers import Answers
 from edgetrain.prediction.predictor import Inputs, Predictor
+from edgetrain.support.memory import usable_memory
 from edgetrain.support.p256 import PublicKey
 
 CRASHED: Final = f"the program crashed {limits.DEVICE_TRIAL_STARTS} times while testing this version"

@@ -32,6 +32,7 @@ from edgetrain.device.training import RETRY_SECONDS, Contribution, Trainer
 from edgetrain.errors import UsageError
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.runtime.trainers.program import load_program
+from edgetrain.support.cores import check_cores, cores_in_words, usable_cores
 from edgetrain.support.p256 import PrivateKey
 
 
@@ -112,11 +113,14 @@ def open_participant(
     api: str | None,
     only_when: Collection[Condition],
     terms: Terms | None = None,
+    cores: int | None = None,
     http: Http,
     tell: Callable[[Contribution], None],
     say: Callable[[str], None],
 ) -> Iterator[Participant]:
     """Open the device in `folder` as a client that trains a task on the examples in `data`, within the owner's `terms`.
+
+    It uses all cores, but no more than `cores` and the terms allow.
 
     Raises:
         UsageError: a setting is invalid, or the task is already being trained from this folder.
@@ -125,9 +129,11 @@ def open_participant(
         DeviceLedgerUnusable: there is a limit, and the folder's ledger is damaged.
     """
     terms = terms or terms_of_options(task)
-    examples = _examples(data, terms, say)
+    check_cores(cores)
+    examples = _examples(data, terms, cores, say)
     with _claimed(folder, task, data, api, http) as client:
-        yield _participant(folder, client, examples, terms, only_when=only_when, tell=tell, say=say)
+        say(_cores_used(terms, cores))
+        yield _participant(folder, client, examples, terms, only_when=only_when, cores=cores, tell=tell, say=say)
 
 
 @contextmanager
@@ -138,6 +144,7 @@ def open_training(
     *,
     api: str | None,
     only_when: Collection[Condition],
+    cores: int | None = None,
     rounds: int | None,
     once: bool,
     http: Http,
@@ -151,6 +158,7 @@ def open_training(
     """
     if not data.exists():
         raise UsageError(f"{data} does not exist: expected the folder for your examples, which may still be empty")
+    check_cores(cores)
     done = 0
 
     def count(contribution: Contribution) -> None:
@@ -159,9 +167,9 @@ def open_training(
         tell(contribution)
 
     def train(sleep: Sleep = time.sleep) -> None:
-        examples = _examples(data, terms, say)
+        examples = _examples(data, terms, cores, say)
         participant = _participant(
-            folder, client, examples, terms, only_when=only_when, tell=count, say=say, sleep=sleep
+            folder, client, examples, terms, only_when=only_when, cores=cores, tell=count, say=say, sleep=sleep
         )
         if once:
             participant.once()
@@ -169,12 +177,18 @@ def open_training(
             participant.run(None if rounds is None else rounds - done)
 
     with _claimed(folder, terms.task, data, api, http) as client:
+        say(_cores_used(terms, cores))
         yield train
 
 
-def _examples(data: Path, terms: Terms, say: Callable[[str], None]) -> DataFolder:
+def _cores_used(terms: Terms, cores: int | None) -> str:
+    return f"training uses {cores_in_words(cores, terms.policy.cores)}"
+
+
+def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], None]) -> DataFolder:
     may_be_own = bool(terms.rules.trainers) and not terms.takes_arrays
-    return DataFolder(data, say, None if terms.home is None else terms.rules.read, may_be_own=may_be_own)
+    settings = None if terms.home is None else terms.rules.read
+    return DataFolder(data, say, settings, may_be_own=may_be_own, cores=usable_cores(cores, terms.policy.cores))
 
 
 @contextmanager
@@ -195,11 +209,12 @@ def _participant(
     terms: Terms,
     *,
     only_when: Collection[Condition],
+    cores: int | None,
     tell: Callable[[Contribution], None],
     say: Callable[[str], None],
     sleep: Sleep = time.sleep,
 ) -> Participant:
-    trainer = Trainer(client, examples, terms, load_program, folder=folder, sleep=sleep)
+    trainer = Trainer(client, examples, terms, load_program, folder=folder, cores=cores, sleep=sleep)
     if (spent := trainer.spent()) is not None:
         say(spent)
     elif has_spent(folder):

@@ -50,8 +50,10 @@ from edgetrain.owner.handing_over import about_of, find_output, model_order, ord
 from edgetrain.owner.ledger import Ledger
 from edgetrain.owner.turn import Turns
 from edgetrain.runtime.programs import Load
+from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.runtime.updates import Tensors
 from edgetrain.stores.folder import DurableFolder
+from edgetrain.support.cores import usable_cores
 from edgetrain.support.delivery import Delivery, undelivered
 
 #: Pause before the first retry while the network is down; it doubles.
@@ -87,7 +89,7 @@ class Contribution:
 
 
 class Trainer:
-    """Works on tickets within the owner's `terms`, in the device's `folder`. `clock` must be monotonic.
+    """Works on tickets within the owner's `terms`, in the device's `folder`. It uses at most `cores`. `clock` must be monotonic.
 
     With a policy's file or a privacy limit, nothing leaves before the audit log has it. A result stays on the disk until the API has
     answered, so that a restarted device sends the same bytes.
@@ -101,10 +103,12 @@ class Trainer:
         load: Load,
         *,
         folder: Path,
+        cores: int | None = None,
         clock: Callable[[], float] = time.monotonic,
         sleep: Callable[[float], None] = time.sleep,
     ) -> None:
         self._api, self._data, self.terms, self._clock, self._sleep = api, data, terms, clock, sleep
+        self._cores = cores
         self._folder, self._home = folder / "training" / terms.task, terms.home or folder
         self._store, self._files = DurableFolder(self._folder), KeptFiles(self._folder / "files", Disk(), api.file)
         #: The files of the current ticket, by their SHA-256.
@@ -141,7 +145,10 @@ class Trainer:
         about = about_of(secrets.token_hex(16), terms, ticket, None)
         try:
             self._check(ticket, terms)
-            with Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats:
+            with (
+                Heartbeats(lambda: self._api.heartbeat(ticket), ticket.heartbeat_seconds) as beats,
+                libraries_limited_to(usable_cores(self._cores, self.terms.policy.cores)),
+            ):
                 self._work(ticket, terms, about, beats, done)
         except ApiRefused as error:
             done.state, done.reason = "late" if error.code == LATE else "refused", str(error)

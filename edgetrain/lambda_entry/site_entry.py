@@ -17,6 +17,7 @@ from edgetrain.support.telemetry import Measures
 
 if TYPE_CHECKING:
     from edgetrain.runtime.programs import Load
+    from edgetrain.support.cores import Limited
 
 #: The end of a function's time, in which it stores its result.
 LAST_SECONDS: Final = 30
@@ -51,11 +52,12 @@ def serve_courier() -> Handler:
 def serve_worker() -> Handler:
     """Return the handler of SiteTrain."""
     from edgetrain.runtime.programs import load_built
+    from edgetrain.support.cores import limited_to
 
-    return _handler(worker_step(load_built))
+    return _handler(worker_step(load_built, limited_to))
 
 
-def worker_step(load: "Load") -> Callable[[dict[str, Any], float], None]:
+def worker_step(load: "Load", limited: "Limited") -> Callable[[dict[str, Any], float], None]:
     """Return the step of SiteTrain, or of the job in its place. It takes the event and the remaining seconds."""
     from edgetrain.site.places import in_buckets
     from edgetrain.site.worker import Worker
@@ -65,6 +67,7 @@ def worker_step(load: "Load") -> Callable[[dict[str, Any], float], None]:
         store,
         in_buckets(lambda bucket: S3ObjectStore(store.client, bucket), Path(tempfile.gettempdir(), "data")),
         load=load,
+        limited=limited,
     )
 
     def step(event: dict[str, Any], seconds: float) -> None:

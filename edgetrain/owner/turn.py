@@ -32,7 +32,7 @@ from edgetrain.owner.handing_over import parse_spec, sent_update
 from edgetrain.runtime.metrics import tallies
 from edgetrain.runtime.metrics.noisy_tallies import noisy_tally_of
 from edgetrain.runtime.own_data import after_round, as_array
-from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check_named
+from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check_named, on_usable_cores
 from edgetrain.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.client_states import ClientStates
@@ -74,7 +74,7 @@ class Turns:
         self._delivery = NO_FILES
 
     def program_of(self, model: ModelOrder) -> Program:
-        """Return an order's program, which is loaded again only if it has changed."""
+        """Return an order's program with a thread for each usable core. It is loaded again only if it has changed."""
         wanted = (model.program.sha256, model.spec.sha256, model.terms.trainer)
         self._delivery = self._deliver(model)  # a kept program restores a file from the newest copy
         if self._program is None or self._program[0] != wanted:
@@ -83,7 +83,7 @@ class Turns:
             self._program = None  # so that two copies of a trainer's files are never on the disk
             delivery = Delivery(lambda sha256: self._delivery.pieces(sha256), self._delivery.folder)
             self._program = wanted, self._load(body, spec, delivery)
-        return self._program[1]
+        return on_usable_cores(self._program[1])
 
     def state_of(self, order: SiteOrder, model: ModelOrder) -> StrategyStateFiles:
         """Return the client's state for an order."""

@@ -1,6 +1,5 @@
 """Estimate the time, data transfer and cost of a run before it starts."""
 
-import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -31,6 +30,7 @@ from edgetrain.runtime.steps import examples_trained
 from edgetrain.stores.base import read_verified
 from edgetrain.stores.current_task import file_of
 from edgetrain.support.architectures import Architecture
+from edgetrain.support.cores import usable_cores
 from edgetrain.support.function_memory import FunctionMemory
 
 #: Number of recent runs that an estimate is based on, and of rounds in each.
@@ -73,7 +73,7 @@ class Platform:
 
     def capacity(self) -> Capacity:
         """Return the current limits on functions that compute in parallel. On AWS, each has its own processor."""
-        return Capacity(quota=self.concurrency_quota(), processors=(os.cpu_count() or 1) if self.is_local else None)
+        return Capacity(quota=self.concurrency_quota(), processors=usable_cores() if self.is_local else None)
 
     def processor_share(self, memory: FunctionMemory | None) -> float:
         """Return the share of one processor with which a client trains. On AWS it follows the memory; more than one is not counted."""

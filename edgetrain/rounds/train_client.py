@@ -40,7 +40,7 @@ from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_program
 from edgetrain.runtime.own_data import Inputs, OwnData
-from edgetrain.runtime.programs import Load, Program, load_built
+from edgetrain.runtime.programs import Load, Program, load_built, on_usable_cores
 from edgetrain.runtime.updates import Tensors, TrainedUpdate, make_update
 from edgetrain.stores.base import StoredObject, read_record, read_verified
 from edgetrain.stores.client_states import ClientStates
@@ -64,11 +64,11 @@ class Programs:
         self._model: tuple[str, Tensors] = "", {}
 
     def get(self, stores: RoundStores, task: str, program_id: str) -> Program:
-        """Return the program, which is loaded only if it is not the most recent one."""
+        """Return the program with a thread for each usable core. It is loaded only if it is not the most recent one."""
         if self._held is None or self._held[0] != program_id:
             files = read_program(stores, task, program_id)
             self._held = (program_id, self._load(files.program, files.spec, delivery_from(stores.models, task)))
-        return self._held[1]
+        return on_usable_cores(self._held[1])
 
     def forget(self) -> None:
         """Drop the program. A trainer's copy of its files is removed with it."""

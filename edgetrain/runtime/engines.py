@@ -1,7 +1,7 @@
 """Choose the engine for a program's steps: LiteRT, which runs every program everywhere, or the engine in C, for programs with a plan."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Final, Literal, Protocol
 
@@ -13,7 +13,7 @@ from edgetrain.errors import UsageError
 from edgetrain.runtime.native.engine import NativeEngine
 from edgetrain.runtime.native.library import load_library
 from edgetrain.runtime.private_steps import NoisyGradients
-from edgetrain.runtime.steps import Batch, Rule
+from edgetrain.runtime.steps import Batch, Part, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
@@ -43,6 +43,10 @@ class Engine(Protocol):
 
     def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
         """Return only the loss of `gradients`. Afterwards `gradient` is undefined."""
+        ...
+
+    def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
+        """Yield the `loss` of each part."""
         ...
 
     def following(self, rule: Rule) -> AbstractContextManager[None]:

@@ -17,6 +17,7 @@ import numpy.typing as npt
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec
 from edgetrain.runtime import signatures
+from edgetrain.runtime.interpreters import Interpreters, padded
 
 Array = npt.NDArray[Any]
 Float32 = npt.NDArray[np.float32]
@@ -36,9 +37,11 @@ class Features:
     were not asked for the longest are overwritten. If those of one call do not fit, the rest is computed on each access.
     """
 
-    def __init__(self, interpreter: Any, spec: TaskSpec, most_bytes: int = limits.STORED_FEATURES_BYTES) -> None:
-        """Use the signature `infer_features` of `interpreter`, if `spec` has features, and keep at most `most_bytes` of them."""
-        self._interpreter, self._spec, self._row_bytes = interpreter, spec, 4 * spec.seen.size
+    def __init__(
+        self, interpreters: Interpreters, spec: TaskSpec, most_bytes: int = limits.STORED_FEATURES_BYTES
+    ) -> None:
+        """Use the signature `infer_features` of `interpreters`, if `spec` has features, and keep at most `most_bytes` of them."""
+        self._interpreters, self._spec, self._row_bytes = interpreters, spec, 4 * spec.seen.size
         self._capacity = 0 if spec.features is None else min(most_bytes, _room()) // self._row_bytes
         #: An example's hash -> its place, in rows of the file; the oldest first.
         self._places = OrderedDict[bytes, int]()
@@ -48,15 +51,12 @@ class Features:
 
     @property
     def at_once(self) -> int:
-        """Return for how many examples one call of the frozen layers computes features."""
-        return self._spec.program_batch
+        """Return for how many examples the frozen layers compute features at once: a batch in each thread."""
+        return self._spec.program_batch * self._interpreters.at_once(signatures.INFER_FEATURES)
 
     def uncached(self, x: Array) -> Array:
         """Return the inputs of steps for examples that will not be seen again."""
-        if self._spec.features is None:
-            return x
-        parts = np.split(np.arange(len(x)), range(self.at_once, len(x), self.at_once))
-        return np.concatenate([self._computed(x, rows) for rows in parts])
+        return x if self._spec.features is None else self._computed(x, np.arange(len(x)))
 
     def of(self, x: Array, *, mirrored: bool = False) -> Seen:
         """Return the inputs of steps for x [examples, ...], valid until the next call. `mirrored`: flipped pictures are needed, too."""
@@ -98,9 +98,9 @@ class Features:
         return features
 
     def _fresh(self, x: Array, places: Rows, rows: Rows) -> Float32:
-        """Compute, store and return the features of at most one batch of rows. Other missing rows fill the batch, at no cost."""
+        """Compute, store and return the features of at most `at_once` rows. Other missing rows fill the batches, which takes no longer."""
         batch = rows
-        if room := self._spec.program_batch - len(rows):
+        if (room := self.at_once - len(rows)) > 0:
             taken = {NOWHERE, *places[rows].tolist()}
             others = (row for row, at in enumerate(places.tolist()) if at not in self._stored and at not in taken)
             batch = np.array([*rows, *islice(others, room)])
@@ -126,12 +126,13 @@ class Features:
         self._open()
 
     def _computed(self, x: Array, rows: Rows) -> Float32:
-        """Return the features of at most one batch of rows."""
-        batch = np.zeros((self._spec.program_batch, *self._spec.x.shape), np.float32)
-        batch[: len(rows)] = pictures_of(x, rows)
-        runner = self._interpreter.get_signature_runner(signatures.INFER_FEATURES)
-        computed: Float32 = runner(**{signatures.X: batch})[signatures.FEATURES]
-        return computed[: len(rows)]
+        """Return the features of rows."""
+        size = self._spec.program_batch
+        parts = (pictures_of(x, rows[begin : begin + size]) for begin in range(0, len(rows), size))
+        results = self._interpreters.map(
+            signatures.INFER_FEATURES, ({signatures.X: padded(one, size)} for one in parts)
+        )
+        return np.concatenate([result[signatures.FEATURES] for result in results])[: len(rows)]
 
 
 def pictures_of(x: Array, rows: Rows) -> Array:

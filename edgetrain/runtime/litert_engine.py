@@ -1,7 +1,8 @@
 """Run a program's steps in LiteRT."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import islice
 from typing import Any, Final
 
 import numpy as np
@@ -11,26 +12,21 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime import signatures
 from edgetrain.runtime.frozen_model import known_causes
+from edgetrain.runtime.interpreters import Interpreters, padded
 from edgetrain.runtime.private_steps import Float64, NoisyGradients
-from edgetrain.runtime.steps import Batch, Rule
+from edgetrain.runtime.steps import Batch, Part, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
+#: For each weight, the functions that return a view of it and of its gradient.
+Pairs = Sequence[tuple[Callable[[], Array], Callable[[], Array]]]
 
 
-class LiteRTEngine:
-    """See `edgetrain.runtime.engines.Engine`."""
+class _Gradients:
+    """The signature `gradients` of one interpreter, which runs in place. For its methods see `Engine`."""
 
-    name: Final = "litert"
-
-    def __init__(self, interpreter: Any, spec: TaskSpec, infer_batch: int, answer: tuple[int, ...]) -> None:
-        """Use an interpreter whose signatures match `spec`.
-
-        Raises:
-            ProgramInvalid: LiteRT cannot run the program.
-        """
+    def __init__(self, interpreter: Any, spec: TaskSpec) -> None:
         self._interpreter, self._spec = interpreter, spec
-        self._infer_batch, self._answer, self._rule = infer_batch, answer, Rule()
         # A runner that stays alive prevents LiteRT from running in place.
         runner = interpreter.get_signature_runner(signatures.GRADIENTS)
         details = {**runner.get_input_details(), **runner.get_output_details()}
@@ -44,9 +40,48 @@ class LiteRTEngine:
         self._view: dict[str, Callable[[], Array]] = {
             name: interpreter.tensor(detail["index"]) for name, detail in details.items()
         }
-        self._pairs = [
+        self.pairs = [
             (self._view[signatures.weight(i)], self._view[signatures.gradient(i)]) for i in range(len(spec.weights))
         ]
+
+    def fill(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> None:
+        """Write the arguments other than the weights. A batch smaller than the program's is masked."""
+        self._fill(signatures.X, x)
+        for name, values in y.items():
+            self._fill(name, values)
+        self._fill(signatures.MASK, np.ones(len(x), np.float32))
+        if self._spec.noise:
+            draws.random(dtype=np.float32, out=self._view[signatures.NOISE]())
+        self._interpreter.set_tensor(self._learning_rate, np.float32(learning_rate))
+
+    def run(self) -> float:
+        """Compute the gradients, and return the loss."""
+        self._interpreter.invoke()
+        return float(self._view[signatures.LOSS]())
+
+    def _fill(self, name: str, rows: Array) -> None:
+        """Write the rows of an argument, followed by zeros: a NaN left from an earlier batch would pass the mask."""
+        view = self._view[name]()
+        view[: len(rows)] = rows
+        view[len(rows) :] = 0
+
+
+class LiteRTEngine:
+    """See `edgetrain.runtime.engines.Engine`. Threads share the calls of the program, so a step of one call uses one thread."""
+
+    name: Final = "litert"
+
+    def __init__(self, interpreters: Interpreters, spec: TaskSpec, infer_batch: int, answer: tuple[int, ...]) -> None:
+        """Use interpreters whose signatures match `spec`.
+
+        Raises:
+            ProgramInvalid: LiteRT cannot run the program.
+        """
+        self._interpreters, self._spec = interpreters, spec
+        self._infer_batch, self._answer, self._rule = infer_batch, answer, Rule()
+        #: The first holds the engine's weights.
+        self._signatures = [_Gradients(interpreters.first, spec)]
+        self._pairs = self._signatures[0].pairs
 
     def weight(self, place: int) -> Float32:
         """See `Engine`."""
@@ -57,21 +92,19 @@ class LiteRTEngine:
         return self._pairs[place][1]()
 
     def gradients(self, x: Array, y: Mapping[str, Array], learning_rate: float, draws: np.random.Generator) -> float:
-        """See `Engine`. A batch smaller than the program's is masked."""
-        self._fill(signatures.X, x)
-        for name, values in y.items():
-            self._fill(name, values)
-        self._fill(signatures.MASK, np.ones(len(x), np.float32))
-        if self._spec.noise:
-            draws.random(dtype=np.float32, out=self._view[signatures.NOISE]())
-        self._interpreter.set_tensor(self._learning_rate, np.float32(learning_rate))
+        """See `Engine`."""
+        first = self._signatures[0]
+        first.fill(x, y, learning_rate, draws)
         with known_causes():
-            self._interpreter.invoke()
-        return float(self._view[signatures.LOSS]())
+            return first.run()
 
     def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
         """See `Engine`. A program has no signature for the loss alone."""
         return self.gradients(x, y, 0.0, draws)
+
+    def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
+        """See `Engine`."""
+        return (loss for _, loss, _ in self._each(parts, lambda _: 0.0, draws))
 
     @contextmanager
     def following(self, rule: Rule) -> Iterator[None]:
@@ -93,14 +126,13 @@ class LiteRTEngine:
                 del w
             return loss
         loss, sums = 0.0, [np.zeros(tensor.shape, np.float32) for tensor in spec.weights]
-        for x, y in batch.parts(spec.program_batch):
-            share = len(x) / batch.size
-            loss += share * self.gradients(x, y, rule.scale(learning_rate) * share, draws)
-            for i, (total, tensor) in enumerate(zip(sums, spec.weights, strict=True)):
+        parts, rate = batch.parts(spec.program_batch), rule.scale(learning_rate)
+        for count, own, pairs in self._each(parts, lambda count: rate * (count / batch.size), draws):
+            share = count / batch.size
+            loss += share * own
+            for total, tensor, (_, gradient) in zip(sums, spec.weights, pairs, strict=True):
                 np.add(
-                    total,
-                    np.float32(share) * self.gradient(i) if tensor.name in spec.statistics else self.gradient(i),
-                    out=total,
+                    total, np.float32(share) * gradient() if tensor.name in spec.statistics else gradient(), out=total
                 )
         rule.apply(self.weight, sums, learning_rate)
         return loss
@@ -109,30 +141,48 @@ class LiteRTEngine:
         self, batch: Batch, noisy: NoisyGradients, learning_rate: float, draws: np.random.Generator
     ) -> None:
         """See `Engine`. Each example gets a call of its own."""
+        computed = self._each(batch.parts(1), lambda _: 1.0, draws)
 
-        def compute(place: int, into: Sequence[Float64]) -> None:
-            self.gradients(*batch.part(slice(place, place + 1)), 1.0, draws)
-            for i, view in enumerate(into):
-                view[...] = self.gradient(i)
+        def compute(_place: int, into: Sequence[Float64]) -> None:
+            for view, (_, gradient) in zip(into, next(computed)[-1], strict=True):
+                view[...] = gradient()
 
         self._rule.apply(self.weight, noisy.of(batch.size, compute, self._rule.scale(learning_rate)), learning_rate)
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """See `Engine`."""
         arrays = {signatures.weight(i): array for i, array in enumerate(weights)}
-        runner = self._interpreter.get_signature_runner(signatures.INFER)
-        answers = np.empty((len(x), *self._answer), np.float32)
-        batch = np.zeros((self._infer_batch, *self._spec.seen.shape), np.float32)
-        for begin in range(0, len(x), len(batch)):
-            part = x[begin : begin + len(batch)]
-            batch[: len(part)] = part
-            with known_causes():
-                logits = runner(**{signatures.X: batch}, **arrays)[signatures.LOGITS]
-            answers[begin : begin + len(part)] = logits[: len(part)]
+        size, answers = self._infer_batch, np.empty((len(x), *self._answer), np.float32)
+        begins = range(0, len(x), size)
+        arguments = ({signatures.X: padded(x[begin : begin + size], size), **arrays} for begin in begins)
+        for begin, results in zip(begins, self._interpreters.map(signatures.INFER, arguments), strict=True):
+            answers[begin : begin + size] = results[signatures.LOGITS][: len(x) - begin]
         return answers
 
-    def _fill(self, name: str, rows: Array) -> None:
-        """Write the rows of an argument, followed by zeros: a NaN left from an earlier batch would pass the mask."""
-        view = self._view[name]()
-        view[: len(rows)] = rows
-        view[len(rows) :] = 0
+    def _each(
+        self, parts: Iterable[Part], rate_of: Callable[[int], float], draws: np.random.Generator
+    ) -> Iterator[tuple[int, float, Pairs]]:
+        """Yield each part's number of examples, loss and gradients, which are valid until the next. The weights must not change meanwhile.
+
+        `rate_of` returns the learning rate for a number of examples. Parts are taken, and their numbers drawn, one after the other.
+        """
+        waiting, with_weights = iter(parts), 1
+        while True:
+            counts = []
+            for number, (x, y) in enumerate(islice(waiting, self._interpreters.at_once(signatures.GRADIENTS))):
+                if number == with_weights:
+                    self._share_weights(number)
+                    with_weights += 1
+                self._signatures[number].fill(x, y, rate_of(len(x)), draws)
+                counts.append(len(x))
+            if not (used := self._signatures[: len(counts)]):
+                return
+            losses = self._interpreters.run(signatures.GRADIENTS, [one.run for one in used])
+            yield from zip(counts, losses, (one.pairs for one in used), strict=True)
+
+    def _share_weights(self, number: int) -> None:
+        """Copy the weights into another interpreter."""
+        if number == len(self._signatures):
+            self._signatures.append(_Gradients(self._interpreters[number], self._spec))
+        for (theirs, _), (ours, _) in zip(self._signatures[number].pairs, self._pairs, strict=True):
+            theirs()[...] = ours()

@@ -1,20 +1,19 @@
 """Load a training program into LiteRT, and check it against its `task.json`."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from functools import partial
+from typing import Any
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.detection.centres import BOX_NUMBERS
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime import signatures
+from edgetrain.runtime.interpreters import Interpreters
 from edgetrain.runtime.metrics.task_metrics import is_single_logit
 
-#: Two clients in two processes are faster than one client with two threads.
-THREADS: Final = 1
 
-
-def load(program: bytes) -> Any:
-    """Return LiteRT's interpreter with a program.
+def load(program: bytes, threads: int = 1) -> Interpreters:
+    """Return LiteRT's interpreters with a program, at most one for each thread.
 
     Raises:
         ProgramInvalid: the bytes are not a program.
@@ -22,7 +21,7 @@ def load(program: bytes) -> Any:
     from ai_edge_litert.interpreter import Interpreter
 
     try:
-        return Interpreter(model_content=program, num_threads=THREADS)
+        return Interpreters(partial(Interpreter, model_content=program, num_threads=1), threads, size=len(program))
     except (ValueError, RuntimeError) as error:
         raise ProgramInvalid(f"{len(program)} bytes are not a program that LiteRT can load: {error}") from error
 

@@ -18,7 +18,6 @@ from edgetrain.federated.privacy.example_settings import uncovered
 from edgetrain.runtime import signatures
 from edgetrain.runtime.engines import Engine, EngineName, native_engine
 from edgetrain.runtime.features import Features
-from edgetrain.runtime.frozen_model import known_causes
 from edgetrain.runtime.labels import CHECKS
 from edgetrain.runtime.litert_engine import LiteRTEngine
 from edgetrain.runtime.loading import check_signatures, classes_of, load
@@ -66,20 +65,28 @@ class TrainingProgram:
         Raises:
             ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
         """
-        self.spec, self.threads = spec, threads
-        self._bytes = program  # LiteRT uses this buffer without copying it
-        self._interpreter = load(program)
+        self.spec, self._interpreters = spec, load(program, threads)
+        self._interpreter = self._interpreters.first
         infer_batch, answer = check_signatures(self._interpreter, spec)
         self._answer = answer
         self.classes = classes_of(spec, answer)
         self._check_labels = CHECKS[spec.kind]
         self._engine: Engine = native_engine(spec, engine, answer) or LiteRTEngine(
-            self._interpreter, spec, infer_batch, answer
+            self._interpreters, spec, infer_batch, answer
         )
-        self._features = Features(self._interpreter, spec)
+        self._features = Features(self._interpreters, spec)
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
         self._draws = np.random.default_rng(0)
+
+    @property
+    def threads(self) -> int:
+        """Return in how many threads it computes at most."""
+        return self._interpreters.threads
+
+    def use_threads(self, threads: int) -> None:
+        """Change the number of threads. The features that it has computed are kept."""
+        self._interpreters.threads = threads
 
     def train(
         self,
@@ -188,9 +195,10 @@ class TrainingProgram:
         step, total = self.spec.program_batch, 0.0
         if (weighting := self._weighting(x, y, None, is_training=False)) is not None:
             y[SAMPLE_WEIGHT] = weighting.of(np.arange(len(x)))
-        for begin in range(0, len(x), step):
-            rows = np.arange(begin, min(begin + step, len(x)))
-            total += len(rows) * self._engine.loss(seen(rows), _rows(y, rows), self._draws)
+        batches_of_rows = np.split(np.arange(len(x)), range(step, len(x), step))
+        losses = self._engine.losses(((seen(rows), _rows(y, rows)) for rows in batches_of_rows), self._draws)
+        for rows, loss in zip(batches_of_rows, losses, strict=True):
+            total += len(rows) * loss
         return total / len(x)
 
     def infer(self, weights: Mapping[str, Float32], x: Array) -> Float32:
@@ -216,10 +224,9 @@ class TrainingProgram:
         if not self.spec.masked:
             return None
         seen, size = self._features.of(x), self.spec.program_batch
-        run = self._interpreter.get_signature_runner(signatures.UNMASKED)
         batches_of_rows = np.minimum(np.arange(-(-len(x) // size) * size), len(x) - 1).reshape(-1, size)
-        with known_causes():
-            parts = [run(x=seen(rows).astype(np.float32))[signatures.COUNTED] > 0 for rows in batches_of_rows]
+        arguments = ({signatures.X: seen(rows).astype(np.float32)} for rows in batches_of_rows)
+        parts = [one[signatures.COUNTED] > 0 for one in self._interpreters.map(signatures.UNMASKED, arguments)]
         return np.concatenate(parts)[: len(x)]
 
     def measure(self, labels: Array, answers: Float32, counted: Array | None = None) -> dict[str, float]:
@@ -236,11 +243,15 @@ class TrainingProgram:
     ) -> tuple[Planned, Callable[[Rows], Part]]:
         """Return the planned batches as the settings change them, and a function that returns the examples for their rows."""
         if settings.views:
+            draws = self._draws
+            if self.spec.noise and self.spec.features:
+                # More threads draw views further ahead, which must not change the numbers of Dropout.
+                planned, draws = list(planned), draws.spawn(1)[0]
             (name, objects), (planned, ahead) = next(iter(y.items())), tee(planned)
             # DP-SGD bounds the influence of one example, which in mosaics would change the gradients of others.
             partners = range(len(x) if settings.example_privacy is None else 0)
             views = Views(x, objects, STRONG, settings.mirror, partners)
-            viewed = Viewed(views, (rows for rows, _ in ahead), self._features, self._draws)
+            viewed = Viewed(views, (rows for rows, _ in ahead), self._features, draws)
 
             def next_views(rows: Rows) -> Part:
                 inputs, moved = viewed.take(len(rows))

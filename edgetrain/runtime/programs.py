@@ -13,6 +13,7 @@ from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.own_data import Inputs, OwnData, Reader
 from edgetrain.runtime.program import Array, Float32, Outcome, TrainingProgram
 from edgetrain.runtime.steps import Correction
+from edgetrain.support.cores import usable_cores
 from edgetrain.support.delivery import NO_FILES, Delivery
 
 
@@ -72,6 +73,13 @@ def check_named(spec: TaskSpec, terms: RoundTerms) -> None:
         raise ProgramInvalid(
             f"task.json has the trainer {code or 'none'}, and the ticket names {terms.trainer or 'none'}"
         )
+
+
+def on_usable_cores(program: Program) -> Program:
+    """Return the program, with a thread for each core that is usable now. A trainer's libraries have their own threads."""
+    if isinstance(program, TrainingProgram):
+        program.use_threads(usable_cores())
+    return program
 
 
 def load_built(body: bytes, spec: TaskSpec, _delivery: Delivery = NO_FILES) -> TrainingProgram:

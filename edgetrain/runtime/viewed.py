@@ -16,7 +16,8 @@ Array = npt.NDArray[Any]
 class Viewed:
     """A new view for each row of the planned batches, in their order.
 
-    Frozen layers cost the same for a part of their batch as for all of it, so it is filled with the views of later steps.
+    Frozen layers cost the same for a part of their batch as for all of it, so the batch of each thread is filled with the views of later
+    steps.
     """
 
     def __init__(self, views: Views, planned: Iterable[Rows], features: Features, rng: np.random.Generator) -> None:

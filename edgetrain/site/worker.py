@@ -43,6 +43,7 @@ from edgetrain.site.alone import compare
 from edgetrain.site.places import OpenData, as_placed
 from edgetrain.site.trainer_files import delivery_of
 from edgetrain.stores.base import ObjectStore, read_verified
+from edgetrain.support.cores import Limited, limited_to
 from edgetrain.text.classes import plain
 
 
@@ -56,10 +57,14 @@ class Worker:
         clock: Callable[[], float] = time.time,
         *,
         load: Load = load_built,
+        limited: Limited = limited_to,
         running: Path | None = None,
     ) -> None:
-        """`running` is the folder for a trainer's copy of its files; by default the temporary directory."""
-        self._store, self._open_data, self._clock = store, open_data, clock
+        """`running` is the folder for a trainer's copy of its files; by default the temporary directory.
+
+        `limited` keeps a block within the policy's `cores`. If `load` accepts trainers, it has to bind their libraries, too.
+        """
+        self._store, self._open_data, self._clock, self._limited = store, open_data, clock, limited
         self._turns = Turns(store, self._read, load, lambda model: delivery_of(store, model, running))
         self._opened: dict[Path, TaskPolicy] = {}
         self._examples: tuple[object, ClientExamples] | None = None
@@ -74,7 +79,7 @@ class Worker:
         if order.is_done:
             return
         notes: list[str] = []
-        with self._quietly(attempt, notes):
+        with self._quietly(attempt, notes), self._limited(policy.cores):
             write_output(
                 self._store,
                 order.result,
@@ -86,7 +91,7 @@ class Worker:
         """Train a model on the site's data alone, and note its metrics beside those of the run's model. Raises as `work` does."""
         order, last = read_order(self._store, attempt)
         notes, comparison, model = list[str](), None, order.model
-        with self._quietly(attempt, notes):
+        with self._quietly(attempt, notes), self._limited(policy.cores):
             if model is not None and model.first is not None:
                 allowed = self._allowed(policy, order)
                 program = self._turns.program_of(model)
@@ -108,7 +113,7 @@ class Worker:
     def read(self, policy: SitePolicy, attempt: str) -> None:
         """Open the data of all tasks as a trial. If that fails, the attempt has an output and notes. Raises as `work` does."""
         notes: list[str] = []
-        with self._quietly(attempt, notes):
+        with self._quietly(attempt, notes), self._limited(policy.cores):
             for task, allowed in policy.tasks.items():
                 self._folder_of(task, allowed)
         self._note(attempt, notes)

@@ -9,6 +9,7 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.errors import UsageError
+from edgetrain.support.cores import usable_cores
 from training_jobs.folders import JobFolders
 
 #: Set by SageMaker if a container must not use port 8080.
@@ -67,11 +68,6 @@ def read_settings(arguments: Sequence[str], environment: Mapping[str, str] = os.
         model_dir=options.model_dir,
         host=environment.get(HOST_VARIABLE, DEFAULT_HOST),
         port=int(port),
-        workers=usable_cpus(),
+        workers=usable_cores(),
         loaded_mb=int(memory),
     )
-
-
-def usable_cpus() -> int:
-    """Return how many processors this process may use."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

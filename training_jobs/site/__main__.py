@@ -11,6 +11,7 @@ from edgetrain import limits
 from edgetrain.contracts.sites.hyperparameters import event_of
 from edgetrain.lambda_entry.site_entry import worker_step
 from edgetrain.runtime.trainers.program import load_program
+from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
 from training_jobs.folders import JobFolders
 
 
@@ -21,7 +22,8 @@ def main() -> int:
         for descriptor in (1, 2):  # and not only sys.stdout: the readers and the engines are written in C
             os.dup2(nowhere.fileno(), descriptor)
     try:
-        worker_step(load_program)(event_of(json.loads(folders.hyperparameters.read_bytes())), limits.SITE_JOB_SECONDS)
+        step = worker_step(load_program, libraries_limited_to)
+        step(event_of(json.loads(folders.hyperparameters.read_bytes())), limits.SITE_JOB_SECONDS)
     except Exception as error:
         folders.failure.parent.mkdir(parents=True, exist_ok=True)
         folders.failure.write_text(type(error).__name__)

@@ -12,6 +12,7 @@ from edgetrain.cli import console
 from edgetrain.cli.display import scores
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_call, signals_interrupt
+from edgetrain.cli.options import Cores
 from edgetrain.device.conditions import Condition
 from edgetrain.errors import UsageError
 
@@ -209,6 +210,7 @@ def run(
     ] = None,
     rounds: Rounds = None,
     only_when: OnlyWhen = None,
+    cores: Cores = None,
     mask_keeper: MaskKeeper = None,
     max_epsilon: MaxEpsilon = None,
     delta: Delta = None,
@@ -246,7 +248,7 @@ def run(
     with ExitStack() as opened:
         take_part = None
         if data is None and policy is None:
-            _refuse_without_training(rounds=rounds, only_when=only_when, **allowed._asdict())
+            _refuse_without_training(rounds=rounds, only_when=only_when, cores=cores, **allowed._asdict())
         elif source is not None and source.ends_by_itself and not once:
             raise UsageError("--input is a file, whose end would end the training at once: add --once, or use a folder")
         else:
@@ -255,6 +257,7 @@ def run(
                 *_terms(task, data, allowed, "--train"),
                 api=api,
                 only_when=only_when or (),
+                cores=cores,
                 rounds=rounds,
                 once=once,
                 http=UrllibHttp(),
@@ -295,6 +298,7 @@ def train(
     rounds: Rounds = None,
     once: Annotated[bool, typer.Option("--once", help="Ask for work once, train if there is any, and exit.")] = False,
     only_when: OnlyWhen = None,
+    cores: Cores = None,
     mask_keeper: MaskKeeper = None,
     max_epsilon: MaxEpsilon = None,
     delta: Delta = None,
@@ -320,6 +324,7 @@ def train(
             data,
             api=api,
             only_when=only_when or (),
+            cores=cores,
             terms=terms,
             http=UrllibHttp(),
             tell=lambda done: console.result(_line_of(done)),

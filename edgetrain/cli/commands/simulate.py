@@ -8,6 +8,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.display.following import closing_words, line_of, note_privacy
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
+from edgetrain.cli.options import Cores
 from edgetrain.errors import UsageError
 from edgetrain.sdk.data.options import FOLDERS, DataOptions
 from edgetrain.support.options import flag
@@ -58,6 +59,7 @@ def simulate(
             show_default=False,
         ),
     ] = None,
+    cores: Cores = None,
     as_json: bool,
 ) -> None:
     """Simulate a federated run on this machine, without a cloud. Gives the same model as a deployed run."""
@@ -79,6 +81,7 @@ def simulate(
         model=model,
         **_data_keywords(data, test, options),
         folder=out,
+        cores=cores,
         say=console.note,
         on_round=show,
         **keywords,

@@ -9,6 +9,7 @@ import typer
 from edgetrain.cli import console
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_interrupt
+from edgetrain.cli.options import Cores
 from edgetrain.errors import UsageError
 
 if TYPE_CHECKING:
@@ -123,13 +124,14 @@ def join(*, policy: Policy = POLICY, site_stack: SiteStackOption = None, data_di
 def serve(
     *,
     once: Annotated[bool, typer.Option("--once", help="Ask for work once, do it if there is any, and exit.")] = False,
+    cores: Cores = None,
     policy: Policy = POLICY,
 ) -> None:
     """Run a site on this server: ask for work, and do what the policy allows."""
     from edgetrain.cli.display.site_log import show_entry
 
     with signals_interrupt(), suppress(KeyboardInterrupt):  # the next start continues with the stored results
-        _site(policy, None, None).serve(once=once, tell=show_entry)
+        _site(policy, None, None).serve(once=once, tell=show_entry, cores=cores)
 
 
 @group.command()

@@ -39,6 +39,8 @@ def show_check(checked: "SiteCheckDocument") -> None:
             console.note(f"The {'check is' if task.examples is None else 'data were read'} for program {task.program}.")
         for note in task.notes:
             console.note(f"{note.removesuffix('.')}.")
+    cores = "all cores of its instance" if checked.cores is None else f"{checked.cores} core{'s' * (checked.cores > 1)}"
+    console.note(f"The site works on {cores}.")
 
 
 def _words_of(said: "SiteColumns") -> list[str]:

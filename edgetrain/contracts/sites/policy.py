@@ -76,6 +76,7 @@ class SitePolicy(Contract):
         "Train only with noise that hides the whole site, and reveal at most this.", gt=0
     )
     delta: float = Field(default=DEFAULT_DELTA, gt=0, lt=1, description="The delta of both budgets.")
+    cores: int | None = optional("The most cores that the work uses. Default: all that it has.", ge=1, strict=True)
     memory_mb: int = Field(default=3008, ge=512, le=10_240, description="Memory of the function that trains.")
     disk_mb: int = Field(
         default=2048,

@@ -25,6 +25,7 @@ from edgetrain.detection.photographs import Header, read_header, scale
 from edgetrain.detection.pictures import UPPER_BITS, fitting
 from edgetrain.errors import DataFileInvalid, PictureInvalid
 from edgetrain.limits import DETECTION_SIDE
+from edgetrain.support.cores import usable_cores
 from edgetrain.text.remarks import Remarks
 
 #: Pictures that are processed together, and those that show how a file treats EXIF's orientation.
@@ -144,7 +145,7 @@ class AnnotatedFolder(PictureCollection):
     # --- reading ----------------------------------------------------------------------------------------------
 
     def _usable(self) -> Iterator[AnnotatedPicture]:
-        with ThreadPoolExecutor(THREADS, thread_name_prefix="headers") as pool:
+        with ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="headers") as pool:
             for first in range(0, len(self._pictures), AT_ONCE):
                 pictures = self._pictures[first : first + AT_ONCE]
                 for place, header in enumerate(pool.map(self._header, pictures), first):

@@ -23,10 +23,11 @@ from edgetrain.detection.model_choice import PRETRAINED, THUMBNAIL, ModelChoice,
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import DataFileInvalid, PictureInvalid, UsageError
 from edgetrain.federated.privacy.origins import PUBLIC_CLASSES
+from edgetrain.support.cores import usable_cores
 from edgetrain.tasks.base import Task
 from edgetrain.text.remarks import Remarks
 
-#: Pictures that are decoded concurrently: Pillow releases Python's lock meanwhile.
+#: The most pictures that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4
 BEYOND: Final = "Skipped all objects of an image except the {most} largest"
 #: The kind of generated pictures, and the field of a description that has the model's name.
@@ -125,7 +126,7 @@ class PictureSource(ClientSource):
         self._hold_out = replace(hold_out, clients=len(collection.clients()))
         self._is_public, self._owner, self._decoded = is_public, owner, decoded
         self._named: dict[str, str] = {}
-        self._pool = ThreadPoolExecutor(THREADS, thread_name_prefix="pictures")
+        self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="pictures")
 
     def fit(self, task: Task, model: str | None = None) -> Task:
         """See `ClientSource`. The task gets room for the objects of the fullest picture, and by default its model for such pictures."""

@@ -1,7 +1,7 @@
 """Run a program's steps with the engine in C."""
 
 import ctypes
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import prod
 from typing import Any, Final
@@ -19,7 +19,7 @@ from edgetrain.runtime.native.layout import LaidStep, laid_out
 from edgetrain.runtime.native.library import Library
 from edgetrain.runtime.native.structures import ACCUMULATE, DESCEND, MEASURE, STORE, UPDATE
 from edgetrain.runtime.private_steps import CLIPPED_UNITS, NoisyGradients
-from edgetrain.runtime.steps import Batch, Rule
+from edgetrain.runtime.steps import Batch, Part, Rule
 
 Float32 = npt.NDArray[np.float32]
 Array = npt.NDArray[Any]
@@ -91,6 +91,10 @@ class NativeEngine:
     def loss(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> float:
         """See `Engine`."""
         return self._learn(self._fill(x, y, draws), MEASURE, 0.0)
+
+    def losses(self, parts: Iterable[Part], draws: np.random.Generator) -> Iterator[float]:
+        """See `Engine`."""
+        return (self.loss(x, y, draws) for x, y in parts)
 
     @contextmanager
     def following(self, rule: Rule) -> Iterator[None]:

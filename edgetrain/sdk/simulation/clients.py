@@ -1,4 +1,4 @@
-"""Train clients in processes on this machine, one for each processor."""
+"""Train clients in processes on this machine, which share its cores."""
 
 import logging
 import os
@@ -30,15 +30,15 @@ from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.runtime.metrics.tallies import Tally
 from edgetrain.runtime.trainers.program import load_program
+from edgetrain.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.support.cores import limited_to, usable_cores
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.silence import quiet
 
 #: Clients have no deadline here.
 PATIENCE_SECONDS: Final = 1e9
-#: Defaults for a trainer's processes. The order of a framework's sums depends on the first, and that of a set on the second.
-ALIKE: Final = {"OMP_NUM_THREADS": "1", "PYTHONHASHSEED": "0"}
 #: The run's document has all refusals.
 MOST_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
@@ -103,11 +103,12 @@ def training(
     state_table, runs = cast("MemoryStateTable", stores.state_table), cast("FolderStore", stores.runs)
     from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
 
-    cores, told, are_short = os.cpu_count() or 1, set[str](), False
+    cores, told, are_short = usable_cores(), set[str](), False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), trainer_notes is not None)
-    alike = {name: os.environ.get(name) or value for name, value in ALIKE.items()} if trainer_notes else None
-    pool = ProcessPoolExecutor(processes or cores, initializer=_end_with, initargs=(os.getpid(),), env=alike)
-    with pool, _naming_deaths():
+    alike = _alike() if trainer_notes else {}
+    workers = processes or max(1, cores // int(alike.get(OPENMP, 1)))
+    pool = ProcessPoolExecutor(workers, initializer=_end_with, initargs=(os.getpid(),), env=alike)
+    with libraries_limited_to(cores), pool, _naming_deaths():
 
         def tell(message: str, start: str) -> None:
             if trainer_notes is not None and message not in told and len(told) < MOST_NOTES:
@@ -116,8 +117,9 @@ def training(
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
             nonlocal are_short
-            sent, seconds = joined(batches, processes or cores) if are_short else batches, 0.0
-            for receipts, refusals, notes in pool.map(partial(work, cohort.run_id, cohort.round), sent):
+            sent, seconds = joined(batches, workers) if are_short else batches, 0.0
+            each = partial(work, cohort.run_id, cohort.round)
+            for receipts, refusals, notes in pool.map(each, sent, shares(cores, workers, len(sent))):
                 for receipt in receipts:
                     seconds += receipt.seconds or 0.0
                     runs.know(receipt.key, receipt.sha256)
@@ -131,9 +133,20 @@ def training(
 
         def measure(run: RunRecord, number: int, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
             each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, number, model)
-            return list(pool.map(each, tests))
+            return list(pool.map(each, tests, shares(cores, workers, len(tests))))
 
         yield train, measure
+
+
+def _alike() -> dict[str, str]:
+    """Return the variables of a trainer's processes. The order of a framework's sums depends on its threads, and a set's on a seed."""
+    return {**thread_variables(1), "PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED") or "0"}
+
+
+def shares(cores: int, processes: int, jobs: int) -> list[int]:
+    """Return the cores for each job. If all jobs run at once, the first get the remainder, because they are the largest."""
+    each, more = divmod(cores, max(1, min(processes, jobs)))
+    return [max(1, each + (number < more and jobs <= processes)) for number in range(jobs)]
 
 
 def joined(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
@@ -169,22 +182,22 @@ def _naming_deaths() -> Iterator[None]:
 
 
 def _measure(
-    folder: Path, is_private: bool, run: RunRecord, number: int, model: ModelPointer, test: ClientData
+    folder: Path, is_private: bool, run: RunRecord, number: int, model: ModelPointer, test: ClientData, cores: int
 ) -> Tally:
-    return tally_of_client(
-        folder_stores(folder, MemoryStateTable(), is_private=is_private), PROGRAMS, run, number, model, test
-    )
+    stores = folder_stores(folder, MemoryStateTable(), is_private=is_private)
+    with limited_to(cores):
+        return tally_of_client(stores, PROGRAMS, run, number, model, test)
 
 
 def _train(
-    folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch
+    folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch, cores: int
 ) -> tuple[list[Receipt], list[Refusal], list[str]]:
     """Train a batch as TrainClient does. Return what it wrote into the state table, and its clients' notes."""
     state_table, notes = MemoryStateTable(), list[str]()
     deadline = time.time() + PATIENCE_SECONDS
     request = TrainClientRequest(run_id=run_id, round=number, batch=batch, deadline=deadline)
     logging.getLogger(train_client.__module__).setLevel(logging.ERROR)  # the state table has the refusals
-    with nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
+    with limited_to(cores), nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
         train_client(
             SharedStores(folder_stores(folder, state_table, is_private=is_private)),
             PROGRAMS,

@@ -41,6 +41,7 @@ from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stor
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
 from edgetrain.stores.run_history import read_run_record
+from edgetrain.support.cores import check_cores, limited_to
 from edgetrain.support.p256 import new_key
 from edgetrain.support.random_state import random_state_kept
 from edgetrain.text.paths import from_home
@@ -68,6 +69,7 @@ def simulate(
     seed: int = 0,
     strategy: Any = None,
     folder: str | Path | None = None,
+    cores: int | None = None,
     processes: int | None = None,
     on_round: Callable[[RoundDocument], None] | None = None,
     progress: bool | Reporter = True,
@@ -95,7 +97,8 @@ def simulate(
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
         folder: A new or empty folder for all records, updates and models, `history.csv` and `report.html`, and a trainer's
             `state_dict.safetensors` and `export`. Default: nothing is kept.
-        processes: The number of processes that train clients. Default: one for each processor.
+        cores: The most cores that the rounds use. Default: all.
+        processes: The most processes that train clients. They share the cores. Default: one for each core.
         on_round: Called with each finished round.
         progress: Whether notes and a progress bar are shown on standard error.
         say: Receives the notes instead.
@@ -121,6 +124,9 @@ def simulate(
     kept = None if folder is None else _empty_folder(from_home(folder))
     if processes is not None and (not isinstance(processes, int) or processes < 1):
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")
+    check_cores(cores)
+    if cores is not None and processes is not None and processes > cores:
+        raise UsageError(f"processes is {processes}, and cores is {cores}: expected at most one process for each core")
     tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
     tables |= {"kind": kind, "class_weight": class_weight}
     given = Given(
@@ -128,6 +134,7 @@ def simulate(
     )
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:
+        stack.enter_context(limited_to(cores))
         building = stack.enter_context(ExitStack())
         building.enter_context(random_state_kept())
         chosen, source = stack.enter_context(simulated_task_and_data(given, reporter))

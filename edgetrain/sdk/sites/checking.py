@@ -19,6 +19,7 @@ from edgetrain.sdk.sites.people import notes_on_people
 from edgetrain.site.describing import columns_of
 from edgetrain.site.places import OpenData, as_placed
 from edgetrain.site.plain_words import policy_words
+from edgetrain.support.cores import cores_of_function, usable_cores
 from edgetrain.tasks.files.trainer_file import code_of
 from edgetrain.text.folders import files_below
 
@@ -53,6 +54,16 @@ def allowed_code(policy: SitePolicy, specs: Mapping[str, TaskSpec | None], files
                 )
             found[task] = code
     return found
+
+
+def cores_of(policy: SitePolicy) -> int | None:
+    """Return the most cores that a site's work uses, or None for all of a job's instance."""
+    if policy.account is None:
+        return usable_cores(policy.cores)
+    if policy.instance_type is not None:
+        return policy.cores
+    own = cores_of_function(policy.memory_mb)
+    return min(own, policy.cores or own)
 
 
 def check_task(

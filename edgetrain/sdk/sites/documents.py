@@ -39,6 +39,9 @@ class SiteCheckDocument(Document):
 
     site: str
     tasks: tuple[CheckedTask, ...]
+    cores: int | None = Field(
+        default=None, description="The most cores that its work uses; null for all of a job's instance."
+    )
 
 
 class Approval(Document):

@@ -22,6 +22,7 @@ from edgetrain.sdk.sites.pinning import set_peer
 from edgetrain.sdk.whole_files import replace_file
 from edgetrain.site import membership
 from edgetrain.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
+from edgetrain.support.cores import check_cores
 from edgetrain.text.paths import from_home
 
 
@@ -53,12 +54,13 @@ class Site:
             SiteInvalid: `code` is not a task's trainer, or is not allowed.
             DataFileInvalid: The data cannot be read, have a key that `data_key` lacks, do not fit a task, or are too few for the policy.
         """
-        from edgetrain.sdk.sites.checking import allowed_code, check_task
+        from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
+        from edgetrain.sdk.sites.checking import allowed_code, check_task, cores_of
 
         (programs, specs), invitation = self._programs(), self._invitation()
         files = [from_home(file) for file in ([code] if isinstance(code, str | Path) else code)]
         codes = allowed_code(self.policy, specs, files)
-        with self._home.data() as open_data:
+        with self._home.data() as open_data, libraries_limited_to(self.policy.cores):
             checked = tuple(
                 check_task(self.policy, task, specs.get(task), open_data, invitation, codes.get(task))
                 for task in self.policy.tasks
@@ -68,7 +70,7 @@ class Site:
         self._note_changes()
         self._remember(programs)
         checked = tuple(one.model_copy(update={"program": programs.get(one.task)}) for one in checked)
-        return SiteCheckDocument(site=self.policy.name or "", tasks=checked)
+        return SiteCheckDocument(site=self.policy.name or "", tasks=checked, cores=cores_of(self.policy))
 
     def deploy(self) -> None:
         """Deploy the site's stack to its account in the embedded cloud. On AWS, `cdk deploy EdgetrainSite` does this.
@@ -116,15 +118,21 @@ class Site:
             self._home.try_reading(self._note)
         self._home.tell_courier(SiteStep(step="join", policy=self.policy, code=invitation.code))
 
-    def serve(self, *, once: bool = False, tell: Callable[[LogEntry], None] | None = None) -> None:
+    def serve(
+        self, *, once: bool = False, tell: Callable[[LogEntry], None] | None = None, cores: int | None = None
+    ) -> None:
         """Run a site on this server: ask for work and do it, without end or `once`. `tell` gets each new entry of the log.
 
+        It uses all cores, but no more than `cores` and the policy allow.
+
         Raises:
+            UsageError: `cores` is not a whole number from 1.
             SiteInvalid: The site is in an account, has not joined, or runs already.
             DeviceRefused: The operator has removed the site.
         """
         from edgetrain.sdk.sites.serving import serve
 
+        check_cores(cores)
         if not isinstance(self._home, Server):
             raise SiteInvalid("the site is in an AWS account, where the operator wakes it: nothing has to run")
         serve(
@@ -132,6 +140,7 @@ class Site:
             self.policy,
             self._beside / self.file.name,
             once=once,
+            cores=cores,
             tell=tell or (lambda _: None),
             say=self._note,
         )

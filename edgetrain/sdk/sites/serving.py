@@ -10,6 +10,7 @@ from edgetrain.device.starting import alone
 from edgetrain.owner import layout
 from edgetrain.owner.audit import AuditLog
 from edgetrain.runtime.trainers.program import load_program
+from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
 from edgetrain.sdk.sites.documents import LogEntry
 from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.log import entry_of
@@ -18,6 +19,7 @@ from edgetrain.site import membership
 from edgetrain.site.courier import Courier
 from edgetrain.site.serving import keep_working, work_once
 from edgetrain.site.worker import Worker
+from edgetrain.support.cores import cores_in_words, limited_to
 
 
 def serve(
@@ -26,6 +28,7 @@ def serve(
     file: Path,
     *,
     once: bool,
+    cores: int | None,
     tell: Callable[[LogEntry], None],
     say: Callable[[str], None],
 ) -> None:
@@ -35,12 +38,16 @@ def serve(
     membership.identity_of(store, policy)
     told = next(log.records()).number
     with home.data() as open_data, alone(home.folder / "lock", f"site {policy.name} runs"):
-        worker = Worker(store, open_data, load=load_program, running=home.folder / layout.RUNNING)
+        say(f"Site {policy.name} works on {cores_in_words(cores, policy.cores)}.")
+        worker = Worker(
+            store, open_data, load=load_program, limited=libraries_limited_to, running=home.folder / layout.RUNNING
+        )
         current = following_peers(policy, file, say)
 
         def work() -> bool:
             nonlocal told
-            has_worked = work_once(store, courier, worker, current())
+            with limited_to(cores):
+                has_worked = work_once(store, courier, worker, current())
             if store.find(layout.record(told + 1)) is not None:
                 noted, known = set(store.keys(layout.NOTES)), told
                 fresh = list(itertools.takewhile(lambda record: record.number > known, log.records()))

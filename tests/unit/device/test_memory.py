@@ -5,7 +5,7 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.contracts.detectors import DEVICE_MEMORY
 from edgetrain.device import models
-from edgetrain.device.memory import usable_memory
+from edgetrain.support.memory import usable_memory
 from tests.unit.fakes.devices import Deployment
 
 

@@ -42,6 +42,9 @@ class InNumPy(LiteRTEngine):
         self._spec, self._rule, self.gradients = spec, Rule(), native.gradients
         self._pairs = [(partial(native.weight, i), partial(native.gradient, i)) for i in range(len(spec.weights))]
 
+    def _each(self, parts, rate_of, draws):
+        return ((len(x), self.gradients(x, y, rate_of(len(x)), draws), self._pairs) for x, y in parts)
+
 
 class KnownNoise(NoisyGradients):
     """DP-SGD with the same noise each time."""

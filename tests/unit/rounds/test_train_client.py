@@ -9,6 +9,7 @@ from edgetrain import keys, limits
 from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.federated import headers, weights
 from edgetrain.rounds.train_client import Programs
+from edgetrain.runtime.program import TrainingProgram
 from tests.unit.fakes.programs import SPEC
 from tests.unit.fakes.stores import MemorySessions, MemoryStore
 from tests.unit.rounds.conftest import RUN, Federation
@@ -266,9 +267,8 @@ def test_a_long_message_is_cut(started: Federation) -> None:
 
 def test_a_program_is_loaded_once(started: Federation, monkeypatch: pytest.MonkeyPatch) -> None:
     loaded = []
-    monkeypatch.setattr(
-        "edgetrain.runtime.programs.TrainingProgram", lambda body, spec: loaded.append((body, spec.task)) or object()
-    )
+    monkeypatch.setattr(TrainingProgram, "__init__", lambda _, body, spec: loaded.append((body, spec.task)))
+    monkeypatch.setattr(TrainingProgram, "use_threads", lambda *_: None)
     programs = Programs()
     assert programs.get(started.stores, "toy", "p1") is programs.get(started.stores, "toy", "p1")
     assert loaded == [(b"program", "toy")]

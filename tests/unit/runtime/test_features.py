@@ -8,6 +8,7 @@ import pytest
 from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.runtime.features import Features
+from edgetrain.runtime.interpreters import Interpreters
 from tests.unit.fakes.disks import full
 from tests.unit.fakes.programs import SPEC
 
@@ -26,6 +27,10 @@ class Doubling:
         return lambda x: {"features": 2 * x}
 
 
+def only(interpreter):
+    return Interpreters(lambda: interpreter)
+
+
 def pictures(count, seed=0):
     return np.random.default_rng(seed).integers(0, 256, (count, *SHAPE), np.uint8)
 
@@ -33,7 +38,7 @@ def pictures(count, seed=0):
 @pytest.mark.parametrize(("spec", "factor"), [(PICTURES, 1.0), (FROZEN, 2.0)])
 def test_later_rows_are_the_mirrored_pictures(spec, factor):
     x = pictures(5)
-    found = Features(Doubling(), spec).of(x, mirrored=True)(np.array([6, 1, 9]))
+    found = Features(only(Doubling()), spec).of(x, mirrored=True)(np.array([6, 1, 9]))
     np.testing.assert_array_equal(found, factor * np.stack([x[1, :, ::-1], x[1], x[4, :, ::-1]]))
     np.testing.assert_array_equal(x, pictures(5))
 
@@ -41,7 +46,7 @@ def test_later_rows_are_the_mirrored_pictures(spec, factor):
 def test_features_beyond_the_memory_are_computed_once_too(monkeypatch):
     monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
     layers = Doubling()
-    features, clients = Features(layers, FROZEN), [pictures(4, seed) for seed in range(10)]
+    features, clients = Features(only(layers), FROZEN), [pictures(4, seed) for seed in range(10)]
     for x in clients * 3:
         np.testing.assert_array_equal(features.of(x)(np.arange(4)), 2.0 * x)
     assert layers.calls == len(clients)
@@ -51,7 +56,7 @@ def test_features_beyond_the_memory_are_computed_once_too(monkeypatch):
 def test_the_cache_keeps_to_its_limits_in_memory_and_on_disk(monkeypatch, most, free, on_disk):
     monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
     monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free * ROW_BYTES))
-    features = Features(Doubling(), FROZEN, most * ROW_BYTES)
+    features = Features(only(Doubling()), FROZEN, most * ROW_BYTES)
     for count in (2, 50, 60):
         features.of(pictures(count, count), mirrored=True)(np.arange(2 * count))
     is_in_memory = features._file.name is None
@@ -59,7 +64,7 @@ def test_the_cache_keeps_to_its_limits_in_memory_and_on_disk(monkeypatch, most, 
 
 
 def test_a_full_cache_never_returns_another_clients_features():
-    rng, features = np.random.default_rng(1), Features(Doubling(), FROZEN, most_bytes=20 * ROW_BYTES)
+    rng, features = np.random.default_rng(1), Features(only(Doubling()), FROZEN, most_bytes=20 * ROW_BYTES)
     clients = [pictures(count, count) for count in (1, 2, 3, 5, 7, 9, 19, 20, 33)]
     for number in rng.integers(len(clients), size=500):
         x = clients[number]
@@ -69,7 +74,7 @@ def test_a_full_cache_never_returns_another_clients_features():
 
 def test_only_the_needed_batches_are_computed_and_none_is_wasted():
     layers, x = Doubling(), pictures(12)
-    seen = Features(layers, FROZEN).of(x)
+    seen = Features(only(layers), FROZEN).of(x)
     seen(np.array([7]))
     assert layers.calls == 1
     for row in [*range(12)] * 2:
@@ -79,7 +84,7 @@ def test_only_the_needed_batches_are_computed_and_none_is_wasted():
 
 def test_only_new_examples_are_computed_whatever_their_places():
     layers, x = Doubling(), pictures(16)
-    features = Features(layers, FROZEN)
+    features = Features(only(layers), FROZEN)
     features.of(x[:12], mirrored=True)(np.arange(24))
     assert layers.calls == 24 // FROZEN.program_batch
     more = x[::-1]
@@ -91,7 +96,7 @@ def test_only_new_examples_are_computed_whatever_their_places():
 
 def test_a_disk_that_becomes_full_costs_only_time(monkeypatch):
     monkeypatch.setattr(limits, "KEPT_FEATURES_BYTES", 5 * ROW_BYTES)
-    features, x = Features(Doubling(), FROZEN), pictures(12)
+    features, x = Features(only(Doubling()), FROZEN), pictures(12)
     seen = features.of(x)
     np.testing.assert_array_equal(seen(np.arange(8)), 2.0 * x[:8])
     with monkeypatch.context() as meanwhile:

@@ -11,6 +11,7 @@ from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.client_folders import client_folders
 from edgetrain.stores.folder import FolderStore
+from tests.unit.fakes.cores import has_cores
 from tests.unit.fakes.reading import MEAN, numbers_in
 
 #: The numbers in each client's files. The trainer divides them by 100, to keep its updates small.
@@ -86,7 +87,7 @@ def test_a_test_set_that_a_client_trains_on_is_named(root: Path) -> None:
 def test_the_result_does_not_depend_on_the_number_of_processes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     monkeypatch.delenv("PYTHONHASHSEED", raising=False)
-    monkeypatch.setattr("os.cpu_count", lambda: 4)
+    has_cores(monkeypatch, 4)
     one, two = (simulate(root, REVEALING, rounds=2, processes=count) for count in (1, 2))
     assert one.weights["mean"].tobytes() == two.weights["mean"].tobytes()
     assert one.history["loss"].tolist() == two.history["loss"].tolist()

@@ -37,7 +37,7 @@ def planned(world: Federation, monkeypatch: pytest.MonkeyPatch) -> Planner:
 
     def make(seconds: float, quota: int | None = 1_000, *, is_local: bool = False, **given: object) -> PlanDocument:
         monkeypatch.setattr(planning, "_measured", lambda *_: seconds / average)
-        monkeypatch.setattr(planning.os, "cpu_count", lambda: 2)
+        monkeypatch.setattr(planning, "usable_cores", lambda: 2)
         federation = replace(deployed(world), is_local=is_local, concurrency_quota=lambda: quota)
         return plan(federation, {"task": "toy", "clients_per_round": 1_000, "client": {"epochs": 1}, **given})
 

@@ -1,0 +1,34 @@
+"""Read the limits that a container or a systemd service sets for this process."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+MEMBERSHIP: Final = Path("/proc/self/cgroup")
+GROUPS: Final = Path("/sys/fs/cgroup")
+
+
+def groups_of(controller: str, membership: Path = MEMBERSHIP, groups: Path = GROUPS) -> Iterator[Path]:
+    """Yield the folders of this process's control groups and of all above them, in version 2 and for a `controller` of version 1.
+
+    Not all exist: a container may see its own group as the root.
+    """
+    for line in _text(membership).splitlines():
+        _, controllers, path = line.split(":", 2)
+        if not controllers or controller in controllers.split(","):
+            root, own = groups / controller if controllers else groups, Path(path.lstrip("/"))
+            yield from (root / group for group in (own, *own.parents))
+
+
+def numbers_in(*files: Path) -> list[int]:
+    """Return the numbers in a group's files, or none if a file sets no limit: it is missing, or has `max` or -1."""
+    texts = [_text(file).split() for file in files]
+    words = [word for text in texts for word in text]
+    return [int(word) for word in words] if all(texts) and all(map(str.isdecimal, words)) else []
+
+
+def _text(file: Path) -> str:
+    with suppress(OSError):
+        return file.read_text()
+    return ""
