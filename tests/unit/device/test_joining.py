@@ -1,5 +1,7 @@
 """A device polls for work at the requested interval."""
 
+import math
+import os
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -161,6 +163,16 @@ def test_a_busy_machine_does_not_even_ask(station: Station):
     assert station.client.cloud.queries == []
     assert station.slept == [limits.DEVICE_POLL_SECONDS * 1.25] * 4
     assert station.messages == ["training is paused: this machine is not idle"]
+
+
+@pytest.mark.parametrize(("others", "lacking"), [(3.9, None), (4.1, Condition.IDLE)])
+def test_its_own_threads_are_not_load(monkeypatch: pytest.MonkeyPatch, others: float, lacking: Condition | None):
+    """It has kept four cores busy for ten minutes, and then rests for one."""
+    monkeypatch.setattr(os, "cpu_count", lambda: 4)
+    times = (os.times_result((busy, 0, 0, 0, at)) for busy, at in [(0, 0), (2400, 600), (2400, 660)])
+    loads = ((others + own,) for own in (4, 4 / math.e))
+    machine = Machine(load=loads.__next__, times=times.__next__)
+    assert [machine.lacks([Condition.IDLE], machine.availability(1)) for _ in range(2)] == [lacking] * 2
 
 
 def test_new_examples_count_from_the_next_question_on(station: Station):

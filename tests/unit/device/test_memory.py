@@ -47,3 +47,7 @@ def test_the_lowest_limit_of_the_control_groups_counts(tmp_path):
     assert usable_memory(membership, groups) == whole
     (groups / "system.slice" / "memory.max").write_text("5000\n")
     assert usable_memory(membership, groups) == 5000
+    membership.write_text("4:memory:/docker/1\n")
+    (groups / "memory").mkdir()
+    (groups / "memory" / "memory.limit_in_bytes").write_text("7000\n")
+    assert usable_memory(membership, groups) == 7000

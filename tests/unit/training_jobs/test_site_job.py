@@ -28,7 +28,7 @@ def step(event, seconds):
     os.write(2, b"patient 4711")
     raise KeyError("patient 4711")
 
-program.worker_step = lambda load: step
+program.worker_step = lambda load, limited: step
 sys.exit(program.main())
 """
 

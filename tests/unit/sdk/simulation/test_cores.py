@@ -1,0 +1,51 @@
+"""How a simulation shares its cores."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+import numpy as np
+import pytest
+from keras import Input, Sequential, layers
+
+import edgetrain
+from edgetrain.errors import UsageError
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.sdk.simulation.clients import shares
+from tests.unit.fakes.cores import has_cores, shares_short_calls
+
+
+@pytest.mark.parametrize(
+    ("cores", "processes", "expected"),
+    [(4, 4, [4]), (4, 4, [2, 1, 1]), (4, 4, [1] * 5), (4, 2, [2] * 3), (4, 3, [1] * 4), (2, 3, [1] * 3), (4, 4, [])],
+)
+def test_jobs_that_run_at_once_share_the_cores(cores, processes, expected):
+    assert shares(cores, processes, len(expected)) == expected
+
+
+def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch):
+    has_cores(monkeypatch, 3)
+    shares_short_calls(monkeypatch)
+    monkeypatch.setattr("loky.ProcessPoolExecutor", lambda *_, **__: ThreadPoolExecutor(1))  # which can be watched
+    used, results = set(), []
+    for name in ("train", "infer"):
+
+        def watched(self, *arguments, name=name, method=getattr(TrainingProgram, name), **more):  # noqa: B008
+            used.add((name, self.threads))
+            return method(self, *arguments, **more)
+
+        monkeypatch.setattr(TrainingProgram, name, watched)
+    x = np.random.default_rng(0).standard_normal((300, 6), np.float32)
+    examples, model = (x, (x.sum(1) > 0).astype(np.int64)), Sequential([Input((6,)), layers.Dense(9, trainable=False), layers.Dense(2)])
+    for cores, threads in ((1, 1), (2, 2), (None, 3)):
+        used.clear()
+        result = edgetrain.simulate(model, data=[examples], test=examples, rounds=2, cores=cores, progress=False)
+        assert used == {("train", threads), ("infer", threads)}
+        results.append(([one.tobytes() for one in result.weights.values()], result.history["loss"].tolist()))
+    assert results == [results[0]] * 3
+
+
+@pytest.mark.parametrize(
+    ("given", "message"), [({"cores": 0}, "cores is 0: expected"), ({"cores": 1, "processes": 2}, "processes is 2, and cores is 1")]
+)
+def test_a_bad_limit_is_refused(given, message):
+    with pytest.raises(UsageError, match=message):
+        edgetrain.simulate("digits", **given)
