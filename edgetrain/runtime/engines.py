@@ -83,7 +83,7 @@ def engine_of(spec: TaskSpec, wanted: EngineName | None = None) -> EngineName:
 
 
 def native_engine(
-    spec: TaskSpec, wanted: EngineName | None = None, answer: tuple[int, ...] | None = None
+    spec: TaskSpec, wanted: EngineName | None = None, answer: tuple[int, ...] | None = None, threads: int = 1
 ) -> NativeEngine | None:
     """Return the engine in C, or None if `engine_of` returns LiteRT. `answer` is the shape of one example's output.
 
@@ -92,4 +92,4 @@ def native_engine(
         ProgramInvalid: the plan does not fit the task.
     """
     library = load_library() if engine_of(spec, wanted) == "native" else None
-    return None if library is None else NativeEngine(library, spec, answer)
+    return None if library is None else NativeEngine(library, spec, answer, threads)

@@ -71,7 +71,7 @@ class TrainingProgram:
         self._answer = answer
         self.classes = classes_of(spec, answer)
         self._check_labels = CHECKS[spec.kind]
-        self._engine: Engine = native_engine(spec, engine, answer) or LiteRTEngine(
+        self._engine: Engine = native_engine(spec, engine, answer, threads) or LiteRTEngine(
             self._interpreters, spec, infer_batch, answer
         )
         self._features = Features(self._interpreters, spec)
@@ -85,8 +85,10 @@ class TrainingProgram:
         return self._interpreters.threads
 
     def use_threads(self, threads: int) -> None:
-        """Change the number of threads. The features that it has computed are kept."""
-        self._interpreters.threads = threads
+        """Change the number of threads. The features that it has computed are kept. Do not call it during a training."""
+        if threads != self.threads:
+            self._engine = native_engine(self.spec, self._engine.name, self._answer, threads) or self._engine
+            self._interpreters.threads = threads
 
     def train(
         self,

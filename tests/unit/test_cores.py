@@ -78,12 +78,18 @@ def test_libraries_are_lowered_to_the_limit_and_restored(monkeypatch):
         with libraries_limited_to(8):
             assert (dict(os.environ), threadpool_info()) == before
         with libraries_limited_to(2):
-            assert {name: os.environ[name] for name in VARIABLES} == dict.fromkeys(VARIABLES, "2") | {"RAYON_NUM_THREADS": "1"}
-            assert [one["num_threads"] for one in threadpool_info()] == [min(2, one["num_threads"]) for one in before[1]]
+            assert {name: os.environ[name] for name in VARIABLES} == dict.fromkeys(VARIABLES, "2") | {
+                "RAYON_NUM_THREADS": "1"
+            }
+            assert [one["num_threads"] for one in threadpool_info()] == [
+                min(2, one["num_threads"]) for one in before[1]
+            ]
         assert (dict(os.environ), threadpool_info(), in_torch) == (*before, [8, 2, 8])
 
 
-@pytest.mark.parametrize(("given", "limit", "threads"), [("", 4, "1"), ("x", None, "1"), ("12,2", None, "12"), ("12", 4, "4")])
+@pytest.mark.parametrize(
+    ("given", "limit", "threads"), [("", 4, "1"), ("x", None, "1"), ("12,2", None, "12"), ("12", 4, "4")]
+)
 def test_a_simulated_trainer_has_one_thread_or_the_users_within_the_limit(monkeypatch, given, limit, threads):
     monkeypatch.setenv("OMP_NUM_THREADS", given)
     with limited_to(limit):

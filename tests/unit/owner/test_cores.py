@@ -85,7 +85,12 @@ def test_a_sites_function_has_the_cores_of_its_memory(client, used, monkeypatch,
 
 @pytest.mark.parametrize(
     ("settings", "expected"),
-    [({}, 2), ({"memory_mb": 10_240}, 6), ({"memory_mb": 10_240, "cores": 3}, 3), ({"instance_type": "ml.m5.large"}, None)],
+    [
+        ({}, 2),
+        ({"memory_mb": 10_240}, 6),
+        ({"memory_mb": 10_240, "cores": 3}, 3),
+        ({"instance_type": "ml.m5.large"}, None),
+    ],
 )
 def test_the_check_knows_the_cores_of_a_site_in_an_account(settings, expected):
     assert cores_of(policy_of(IN_ACCOUNT | TASKS | settings, "policy")) == expected

@@ -42,17 +42,22 @@ def built():
 @pytest.fixture(autouse=True)
 def _all_threads(monkeypatch):
     shares_short_calls(monkeypatch)
+    monkeypatch.setattr("edgetrain.runtime.native.structures.MAGNIFIED", 10**6)
 
 
 def results(program, base, settings):
     """Return the bytes of a training and of its evaluation."""
-    x, y = np.random.default_rng(1).integers(0, 256, (23, 32, 32, 3), np.uint8), np.full((23, 16, 6), -1, np.float32)
-    y[:, 0] = 0, 0.3, 0.2, 0.7, 0.6, 0
+    x, y = np.random.default_rng(1).integers(0, 256, (23, 32, 32, 3), np.uint8), np.zeros((23, 16, 6), np.float32)
+    y[:, 0], y[:, 1:, 0] = (0, 0.3, 0.2, 0.7, 0.6, 0), -1
     wanted = ClientSettings(**{"epochs": 2, "batch_size": 3, "learning_rate": 0.001, **settings})
     outcome = program.train(base, x, {"y": y}, wanted, np.random.default_rng(0), deadline=None)
     assert any((outcome.weights[name] != base[name]).any() for name in base)
     answers, loss = program.infer(outcome.weights, ~x), program.loss(outcome.weights, ~x, {"y": y})
     return [one.tobytes() for one in outcome.weights.values()], outcome.loss, answers.tobytes(), loss
+
+
+def threads_of(engine) -> int:
+    return engine._about.threads if engine.name == "native" else len(engine._signatures)
 
 
 @pytest.mark.parametrize("engine", ["litert", "native"])
@@ -67,8 +72,9 @@ def test_features_training_and_evaluation_have_the_same_bytes(built, monkeypatch
         program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec, engine, threads)
         found.append(results(program, base, settings))
         assert len(program._interpreters._loaded) == threads
-        assert program._engine.name == "native" or len(program._engine._signatures) == threads
+        assert threads_of(program._engine) == threads
     program.use_threads(2)
+    assert threads_of(program._engine) == (2 if program._engine.name == "native" else 3)
     assert found == [results(program, base, settings)] * 3
 
 

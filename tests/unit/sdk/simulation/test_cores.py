@@ -33,18 +33,28 @@ def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch):
             return method(self, *arguments, **more)
 
         monkeypatch.setattr(TrainingProgram, name, watched)
+
+    def forget_the_build(done):
+        if done.round == 1:
+            used.clear()
+
     x = np.random.default_rng(0).standard_normal((300, 6), np.float32)
-    examples, model = (x, (x.sum(1) > 0).astype(np.int64)), Sequential([Input((6,)), layers.Dense(9, trainable=False), layers.Dense(2)])
+    examples, model = (
+        (x, (x.sum(1) > 0).astype(np.int64)),
+        Sequential([Input((6,)), layers.Dense(9, trainable=False), layers.Dense(2)]),
+    )
     for cores, threads in ((1, 1), (2, 2), (None, 3)):
-        used.clear()
-        result = edgetrain.simulate(model, data=[examples], test=examples, rounds=2, cores=cores, progress=False)
+        result = edgetrain.simulate(
+            model, data=[examples], test=examples, rounds=2, cores=cores, on_round=forget_the_build, progress=False
+        )
         assert used == {("train", threads), ("infer", threads)}
         results.append(([one.tobytes() for one in result.weights.values()], result.history["loss"].tolist()))
     assert results == [results[0]] * 3
 
 
 @pytest.mark.parametrize(
-    ("given", "message"), [({"cores": 0}, "cores is 0: expected"), ({"cores": 1, "processes": 2}, "processes is 2, and cores is 1")]
+    ("given", "message"),
+    [({"cores": 0}, "cores is 0: expected"), ({"cores": 1, "processes": 2}, "processes is 2, and cores is 1")],
 )
 def test_a_bad_limit_is_refused(given, message):
     with pytest.raises(UsageError, match=message):
