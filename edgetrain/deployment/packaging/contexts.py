@@ -29,7 +29,7 @@ SERVING_CONTEXT: Final = (
             "federated": "headers",
             "runtime": "detector examples frozen_model label_arrays",
             "stores": "base failures s3",
-            "support": "installation pieces systems",
+            "support": "control_groups cores installation pieces systems",
             "tables": "cells columns dates examples headers labels reading renaming sheets table totals",
             "text": "answers classes code_pages decoding json_faults json_text numbers option_words printable remarks values",
         }.items()

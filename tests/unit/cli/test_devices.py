@@ -23,6 +23,7 @@ from edgetrain.sdk.fleet import documents as device_documents
 from edgetrain.sdk.fleet import publisher
 from edgetrain.sdk.models.documents import ModelVersion
 from edgetrain.support.p256 import public_pem
+from tests.unit.fakes.cores import has_cores
 from tests.unit.fakes.devices import API, Deployment, load
 from tests.unit.fakes.pictures import jpeg
 from tests.unit.fakes.predictors import use_matrices
@@ -34,6 +35,7 @@ from tests.unit.fakes.rounds import OpenDeployment, refusal
 def cloud(federation, monkeypatch, tmp_path) -> OpenDeployment:
     """Return the deployment in the cloud of the data directory, and the network to it."""
     made = OpenDeployment()
+    has_cores(monkeypatch, 4)
     monkeypatch.setattr(publisher, "connect_publisher", lambda _connection: (made.publisher, made.devices))
     monkeypatch.setattr(outputs, "read_outputs", lambda _client: {"ApiUrl": API})
     monkeypatch.setattr("edgetrain.sdk.cloud.connection.Connection.client", lambda _connection, _service: None)
@@ -239,7 +241,10 @@ def examples(edgetrain_, cloud, tmp_path):
 
 def test_a_round_is_one_line(edgetrain_, cloud, examples):
     train = ("device", "train", "--task", "toy", "--data", str(examples))
-    assert edgetrain_(*train, "--once").stderr == "waiting for work: no round of toy needs this device at the moment\n"
+    assert edgetrain_(*train, "--once", "--cores", "3").stderr.splitlines() == [
+        "training uses 3 of 4 cores",
+        "waiting for work: no round of toy needs this device at the moment",
+    ]
     cloud.open_round()
     ended = edgetrain_(*train, "--rounds", "1")
     (update,) = cloud.counted
@@ -262,6 +267,7 @@ def test_a_device_with_a_limit_prints_what_it_has_spent_and_stops(edgetrain_, cl
     ended = edgetrain_(*train, "--max-epsilon", "2", "--delta", "1e-4")
     assert (ended.code, len(cloud.counted)) == (0, 1)
     assert ended.stderr.splitlines() == [
+        "training uses 4 cores",
         "this device has spent epsilon 0 of 2 at delta 0.0001, in 0 updates",
         "this device has spent epsilon 1.7 of 2 at delta 0.0001, in 1 update",
         "the privacy limit leaves no room for another round of this run: this device stops training",

@@ -8,6 +8,7 @@ from keras import Input, Sequential, layers
 
 import edgetrain
 from edgetrain.errors import UsageError
+from edgetrain.rounds import train_client
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.sdk.simulation.clients import shares
 from tests.unit.fakes.cores import has_cores, shares_short_calls
@@ -21,7 +22,8 @@ def test_jobs_that_run_at_once_share_the_cores(cores, processes, expected):
     assert shares(cores, processes, len(expected)) == expected
 
 
-def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch):
+def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch, caplog):
+    caplog.set_level("ERROR", train_client.__name__)  # as the workers do; this restores it
     has_cores(monkeypatch, 3)
     shares_short_calls(monkeypatch)
     monkeypatch.setattr("loky.ProcessPoolExecutor", lambda *_, **__: ThreadPoolExecutor(1))  # which can be watched
