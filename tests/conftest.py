@@ -2,6 +2,7 @@
 
 import atexit
 import gc
+import math
 import os
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 from hypothesis import settings
 from pytest_socket import disable_socket, enable_socket
 
+from edgetrain.tasks import phases
 from localcloud.moto_app import SETTINGS
 from localcloud.tests.signals import let_children_get_signals
 from tests.session_cloud import api, cloud
@@ -30,6 +32,9 @@ gc.set_threshold(50_000, 20, 50)
 atexit.register(gc.freeze)
 
 let_children_get_signals()
+
+# The notes of a build must not depend on its duration.
+phases.QUIET_SECONDS = math.inf
 
 # No deadline: examples may take long on a busy machine.
 settings.register_profile("edgetrain", deadline=None)

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TextIO
 
 from edgetrain.cli.advice import completed
+from edgetrain.tasks.phases import on_standard_error
 from edgetrain.text.printable import printable, printable_json
 
 if TYPE_CHECKING:
@@ -67,6 +68,7 @@ def result_with_advice(text: str) -> None:
     result(completed(text))
 
 
+@on_standard_error
 def note(text: str) -> None:
     """Print a line of progress, or a hint, to standard error."""
     stderr().print(completed(text), soft_wrap=True)

@@ -34,7 +34,8 @@ from edgetrain.tasks.base import Task, columns_of
 from edgetrain.tasks.calls import refuse_own_data
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.partition import CLIENTS
-from edgetrain.tasks.registry import check_free, get_task, new_file
+from edgetrain.tasks.phases import shown
+from edgetrain.tasks.registry import check_free, find_task, new_file
 from edgetrain.text.answers import answers_among, in_order, one_spelling
 
 RIGHT_DATA: Final = 'data={"north": (x1, y1), "south": (x2, y2)}'
@@ -64,6 +65,8 @@ class Given:
     client_column: str | None = None
     seed: int = 0
     earlier_columns: Callable[[str], tuple[str, ...]] | None = None
+    #: Gets the progress while a task's file is executed.
+    note: Callable[[str], None] | None = None
 
 
 @contextmanager
@@ -71,6 +74,7 @@ def simulated_task_and_data(
     given: Given, reporter: Reporter
 ) -> Iterator[tuple[Task, Split | ClientSource | ClientFolders]]:
     """Do what `task_and_data` does, or yield the clients' folders for a trainer with its own `read`. It raises the same errors."""
+    given = replace(given, note=reporter.note)
     parts = list(given.data.values()) if isinstance(given.data, Mapping) else [given.data]
     has_paths = any(isinstance(part, str | os.PathLike) for part in parts)
     if has_paths and not is_model(given.task) and not _is_new(given.task):
@@ -111,6 +115,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
         UsageError: an argument is invalid; the message shows a right one.
         TaskNotFound, TaskInvalid, DataFileInvalid: the task or the data cannot be read.
     """
+    given = replace(given, note=reporter.note)
     if isinstance(given.task, str | os.PathLike) or _is_task(given.task):
         _refuse(given, ("name", "labels", "kind", "class_weight"), "a task, which defines it: it is for a Keras model")
     if not isinstance(given.data, str | os.PathLike | DataOptions | None):
@@ -189,7 +194,7 @@ def _task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> Task:
     """Return the task. Examples in memory complete a Keras model: its input's shape, and the names of its classes."""
     model = given.task
     if isinstance(model, str | os.PathLike):
-        return get_task(typed_task(model))
+        return find_task(typed_task(model), given.note)
     if _is_task(model):
         return model if isinstance(model, Task) else model()
     if hasattr(model, "state_dict") or hasattr(model, "get_params"):
@@ -212,15 +217,16 @@ def _task(given: Given, clients: Mapping[str, Sequence[Any]] | None) -> Task:
             origin = TaskOrigin(kind="clients")
         elif labels is None and not isinstance(given.label_column, str | None):
             labels = given.label_column
-    return task_of_model(
-        model,
-        name,
-        example,
-        labels=None if labels is None else tuple(labels),
-        kind=given.kind,
-        class_weight=given.class_weight,
-        task_origin=origin,
-    )
+    with shown(given.note, name, is_continued=True):
+        return task_of_model(
+            model,
+            name,
+            example,
+            labels=None if labels is None else tuple(labels),
+            kind=given.kind,
+            class_weight=given.class_weight,
+            task_origin=origin,
+        )
 
 
 def _example_shape(client: str, part: Sequence[Any]) -> tuple[int, ...]:

@@ -169,11 +169,10 @@ class Deployment:
         tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
         given = Given(task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
         with random_state_kept(), task_and_data(given, reporter) as (chosen, source):
-            federation = session.federation
-            with reporter.counting("Importing the clients' data") as stored:
-                document = import_task(
-                    federation, chosen, source, seed=seed, model=model, progress=reporter.note, stored=stored
-                )
+            counting = reporter.counting("Importing the clients' data")
+            document = import_task(
+                session.federation, chosen, source, seed=seed, model=model, progress=reporter.note, counting=counting
+            )
         session.imported[chosen.name] = chosen
         for note in document.notes:
             reporter.note(shortened(note))
@@ -181,7 +180,9 @@ class Deployment:
 
     def task(self, task: str | Path) -> "Task":
         """Return a task by its name or file, like `edgetrain.get_task`; also one that `import_data` has made in this program."""
-        return self._session.find_task(typed_task(task))
+        from edgetrain.tasks.files.stand_ins import for_users
+
+        return for_users(self._session.find_task(typed_task(task)))
 
     def build(
         self,
@@ -191,6 +192,7 @@ class Deployment:
         model: str | None = None,
         classes: str | Sequence[str] | None = None,
         max_objects: int | None = None,
+        fresh: bool = False,
     ) -> "BuildDocument":
         """Build a task's training program with TensorFlow, and upload it for new runs. `import_data` does this if it is missing.
 
@@ -202,10 +204,14 @@ class Deployment:
             model: The task's model to build. Default: the first; for `detection` with `classes`, the pretrained one.
             classes: The classes of a detector that has no imported data, for devices or sites. Later builds keep them.
             max_objects: The most objects in one picture of such a detector. Default: 64.
+            fresh: Execute a task's file and build its model, even if nothing that they depended on has changed.
         """
-        from edgetrain.sdk.tasks.building import build_task
+        from edgetrain.sdk.tasks.building import build_task, forget_task
 
-        chosen, session, place = self.task(task), self._session, None if folder is None else from_home(folder)
+        if fresh:
+            forget_task(typed_task(task))
+        session, place = self._session, None if folder is None else from_home(folder)
+        chosen = session.find_task(typed_task(task))
         return build_task(
             session.federation,
             chosen,

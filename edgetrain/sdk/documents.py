@@ -34,6 +34,7 @@ class ImportDocument(Document):
     model: str = Field(default="", description="The task's model that new runs and trainings use.")
     program_id: str
     program_uploaded: bool = Field(description="False if ModelsBucket already had this program.")
+    is_text: bool = Field(default=False, exclude=True, description="Whether the labels are the characters of texts.")
 
 
 class HoldOutDocument(Document):

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Final, Protocol
 
+from edgetrain.tasks.phases import on_standard_error
 from edgetrain.text.printable import printable
 
 if TYPE_CHECKING:
@@ -17,8 +18,8 @@ Counter = Callable[[int, int], None]
 class Reporter(Protocol):
     """Shows what a long call is doing."""
 
-    def note(self, text: str) -> None:
-        """Show one line."""
+    def note(self, text: str, /) -> None:
+        """Show one line. The progress of a slow build comes from another thread."""
         ...
 
     def counting(self, title: str) -> AbstractContextManager[Counter]:
@@ -30,11 +31,7 @@ class Notes:
     """Passes notes to a function, and shows no progress."""
 
     def __init__(self, note: Callable[[str], None]) -> None:
-        self._note = note
-
-    def note(self, text: str) -> None:
-        """See `Reporter`."""
-        self._note(text)
+        self.note = note
 
     @contextmanager
     def counting(self, title: str) -> Iterator[Counter]:  # noqa: ARG002
@@ -45,6 +42,7 @@ class Notes:
 class Bars:
     """Writes notes to standard error, and progress bars if that is a terminal or a notebook."""
 
+    @on_standard_error
     def note(self, text: str) -> None:
         """See `Reporter`."""
         from tqdm import tqdm

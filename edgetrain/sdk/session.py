@@ -89,9 +89,9 @@ class Session:
 
     def find_task(self, typed: str) -> "Task":
         """Return a task that this program has imported, or else the task with this name or file. Raises `TaskNotFound`."""
-        from edgetrain.tasks.registry import get_task
+        from edgetrain.tasks.registry import find_task
 
-        return self.imported.get(typed) or get_task(typed)
+        return self.imported.get(typed) or find_task(typed, self.reporter.note)
 
     def task(self, typed: str) -> "Task":
         """Return a task with its Keras model, by its name or file.

@@ -39,6 +39,24 @@ class Examples:
     sample_weight: npt.NDArray[Any] | None = None
 
 
+@dataclass(frozen=True)
+class ModelShapes:
+    """The properties of a Keras model that a task needs.
+
+    `example` and `answer` are shapes without the batch. `ending` is the final softmax or sigmoid, and `inputs` are the names of several
+    inputs. `outputs` has a name for each number if a model has several outputs. `sent` is the number of values in an update, and `frozen`
+    the number of values in layers that are not trained.
+    """
+
+    example: tuple[int, ...]
+    answer: tuple[int, ...]
+    ending: str | None
+    inputs: tuple[str, ...] = ()
+    outputs: tuple[str, ...] = ()
+    sent: int = 0
+    frozen: int = 0
+
+
 def columns_of(task: object) -> Columns | None:
     """Return a task's attribute `columns`, if that is the encoding of a table."""
     columns = getattr(task, "columns", None)

@@ -25,6 +25,7 @@ from edgetrain.tasks.compiler.exporting import seeded
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
 from edgetrain.tasks.copies import own_classes
+from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.models import over_input
 from edgetrain.tasks.silence import quiet
 from edgetrain.tasks.tuning import unfreeze
@@ -73,6 +74,7 @@ def keras_model(task: Task, spec: TaskSpec, weights: Weights, frozen: bytes | No
     Raises:
         UsageError: the task no longer has this model, or now builds it differently.
     """
+    task = real_task(task)
     builders = (task.with_labels(spec.labels) if spec.labels != task.labels else task).models()
     if spec.model not in builders:
         raise UsageError(

@@ -1,7 +1,6 @@
 """Find out about a task from its Keras model: the shapes of examples and outputs. Importing this module imports TensorFlow."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import chain
 from math import prod
 from typing import Any
@@ -9,26 +8,9 @@ from typing import Any
 import keras
 
 from edgetrain.errors import TaskInvalid
+from edgetrain.tasks.base import ModelShapes
 from edgetrain.tasks.keras_internals import layers_within
 from edgetrain.tasks.models import inputs_of, last_activation
-
-
-@dataclass(frozen=True)
-class ModelShapes:
-    """The properties of a Keras model that a task needs.
-
-    `example` and `answer` are shapes without the batch. `ending` is the final softmax or sigmoid, and `inputs` are the names of several
-    inputs. `outputs` has a name for each number if a model has several outputs. `sent` is the number of values in an update, and `frozen`
-    the number of values in layers that are not trained.
-    """
-
-    example: tuple[int, ...]
-    answer: tuple[int, ...]
-    ending: str | None
-    inputs: tuple[str, ...] = ()
-    outputs: tuple[str, ...] = ()
-    sent: int = 0
-    frozen: int = 0
 
 
 def functional(model: Any, example: tuple[int, ...] | None) -> Any:

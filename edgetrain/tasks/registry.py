@@ -1,5 +1,7 @@
 """Find tasks: those of Edgetrain and of installed packages by name, others by their file."""
 
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
@@ -11,6 +13,8 @@ from edgetrain.tasks.builtin.femnist import Femnist
 from edgetrain.tasks.builtin.shakespeare import Shakespeare
 from edgetrain.tasks.files import loading as own
 from edgetrain.tasks.files.model_file import of_class
+from edgetrain.tasks.files.stand_ins import known_task, name_recalled
+from edgetrain.tasks.files.without_keras import stated_name
 from edgetrain.text.paths import from_home
 
 _TASKS: dict[str, type[Task]] = {task.name: task for task in (BuiltInDetection, Digits, Femnist, Shakespeare)}
@@ -31,8 +35,20 @@ def get_task(name: str) -> Task:
         TaskNotFound: there is no such task or file.
         TaskInvalid: the file, or the installed package, does not define one complete task with a unique name.
     """
+    return _task(name, own.task_of_file)
+
+
+def find_task(name: str, note: Callable[[str], None] | None = None) -> Task:
+    """Return a task as `get_task` does, or the stand-in for an unchanged file (`edgetrain.tasks.files.stand_ins`).
+
+    `note` gets the progress of a slow import of TensorFlow.
+    """
+    return _task(name, partial(known_task, note=note))
+
+
+def _task(name: str, of_file: Callable[[Path], Task]) -> Task:
     if own.is_file(name):
-        task = own.task_of_file(from_home(name))
+        task = of_file(from_home(name))
         check_free(task.name, f"{name}: name{of_class(type(task))}")
         return task
     if name in _TASKS:
@@ -42,7 +58,7 @@ def get_task(name: str) -> Task:
         return own.task_of_entry_point(installed[name])
     file = file_here(name)
     if file is not None:
-        return own.task_of_file(file)
+        return of_file(file)
     raise TaskNotFound(f"there is no task {name!r}: expected one of {', '.join(task_names())}")
 
 
@@ -85,18 +101,19 @@ def name_of(task: str) -> str:
     """
     if not own.is_file(task):
         return task
-    name = own.name_in_file(from_home(task))
+    file = from_home(task)
+    name = name_recalled(file) or stated_name(file) or own.name_in_file(file)
     return get_task(task).name if name in task_names() else name  # `get_task` refuses a name that is taken
 
 
-def changeable_task(task: str) -> Task | None:
+def changeable_task(task: str, note: Callable[[str], None] | None = None) -> Task | None:
     """Return the task if it is defined outside this package, in a file or an installed package, and may have changed; otherwise None.
 
     Raises:
         TaskNotFound, TaskInvalid: see `get_task`.
     """
     is_known = own.is_file(task) or (task not in _TASKS and task in own.installed_tasks())
-    return get_task(task) if is_known else None
+    return find_task(task, note) if is_known else None
 
 
 def check_free(name: str, what: str) -> None:

@@ -3,6 +3,7 @@
 import os
 import sys
 import tempfile
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
@@ -11,15 +12,18 @@ from typing import Final
 NOTE_CHARACTERS: Final = 2000
 STANDARD_ERROR: Final = 2
 
+#: Copies of what standard error was before each block of `quiet`, the outermost first.
+_OUTSIDE: Final[list[int]] = []
+_SWITCH: Final = threading.RLock()
+
 
 @contextmanager
 def quiet() -> Iterator[None]:
     """Suppress what this process writes to standard error; if the block raises, the end of the output is added to the error as a note."""
     os.environ.setdefault("TF_CPP_MIN_LOG_LEVEL", "3")
-    sys.stderr.flush()
-    outside = os.dup(STANDARD_ERROR)
     with tempfile.TemporaryFile() as held:
-        os.dup2(held.fileno(), STANDARD_ERROR)
+        with _SWITCH:
+            _OUTSIDE.append(before := _redirect(held.fileno()))
         try:
             yield
         except Exception as error:
@@ -28,6 +32,37 @@ def quiet() -> Iterator[None]:
             error.add_note(held.read().decode(errors="replace")[-NOTE_CHARACTERS:])
             raise
         finally:
-            sys.stderr.flush()
-            os.dup2(outside, STANDARD_ERROR)
-            os.close(outside)
+            with _SWITCH:
+                _OUTSIDE.remove(before)
+                _restore(before)
+
+
+@contextmanager
+def outside() -> Iterator[int]:
+    """Yield a descriptor of the real standard error, also in a block of `quiet`."""
+    with _SWITCH:
+        yield _OUTSIDE[0] if _OUTSIDE else STANDARD_ERROR
+
+
+@contextmanager
+def aloud() -> Iterator[None]:
+    """Interrupt `quiet` for a moment."""
+    with outside() as real:
+        before = _redirect(real)
+        try:
+            yield
+        finally:
+            _restore(before)
+
+
+def _redirect(descriptor: int) -> int:
+    """Let standard error be this file. Return a copy of what it was."""
+    sys.stderr.flush()
+    before = os.dup(STANDARD_ERROR)
+    os.dup2(descriptor, STANDARD_ERROR)
+    return before
+
+
+def _restore(before: int) -> None:
+    os.close(_redirect(before))
+    os.close(before)

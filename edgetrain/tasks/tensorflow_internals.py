@@ -1,5 +1,6 @@
 """The only module that uses private names of TensorFlow: those that `import tensorflow` does not offer."""
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, Final
@@ -12,13 +13,18 @@ check_versions(OF_TASKS)  # another version may lack the following names
 import tensorflow as tf
 from tensorflow.core.protobuf.saved_model_pb2 import SavedModel
 from tensorflow.lite.python import conversion_metadata_schema_py_generated as schema
+from tensorflow.lite.python import interpreter
 from tensorflow.lite.python.convert import convert_graphdef, convert_saved_model, deduplicate_readonly_buffers
 from tensorflow.lite.python.convert_phase import ConverterError
 from tensorflow.lite.python.util import get_model_hash, populate_conversion_metadata
 from tensorflow.lite.tools import flatbuffer_utils
+from tensorflow.python import pywrap_tfe
+from tensorflow.python.framework import op_def_library
 from tensorflow.python.framework.convert_to_constants import convert_variables_to_constants_v2
 from tensorflow.python.framework.func_graph import func_graph_from_py_func
+from tensorflow.python.lib.io import _pywrap_file_io
 from tensorflow.python.ops import gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2
+from tensorflow.python.training import py_checkpoint_reader
 from tensorflow.python.util import tf_stack
 
 __all__ = [
@@ -30,12 +36,15 @@ __all__ = [
     "convert_graphdef",
     "convert_saved_model",
     "convert_variables_to_constants_v2",
+    "outside_accesses",
     "traced_graph",
     "without_call_stacks",
 ]
 
 #: The modules with the functions through which TensorFlow creates all random operators.
 RANDOM_MODULES: Final = (gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2)
+#: The names of the operators that use files or the clock. A data set may do both.
+OUTSIDE: Final = re.compile("File|Restore|Save|Reader|Dataset|Remap|ImmutableConst|Timestamp|NonDeterministic")
 
 
 def traced_graph(function: Callable[..., Any], arguments: Sequence[Any]) -> Any:
@@ -76,3 +85,14 @@ def as_converter_writes(program: bytes) -> bytes:
     described = populate_conversion_metadata(model, schema.ConversionMetadataT(origin, schema.ConversionOptionsT([])))
     stored: bytes = flatbuffer_utils.convert_object_to_bytearray(described)
     return stored
+
+
+def outside_accesses() -> list[tuple[Any, str, Callable[..., bool]]]:
+    """Return the functions through which TensorFlow uses files or the clock in C: owner, name, and a test of the arguments of a call."""
+    of_files = [(_pywrap_file_io, name) for name in vars(_pywrap_file_io) if name[0].isupper()]
+    of_files += [(py_checkpoint_reader, "CheckpointReader"), (interpreter.Interpreter, "__init__")]
+    return [
+        *((owner, name, lambda *_: True) for owner, name in of_files),
+        (pywrap_tfe, "TFE_Py_FastPathExecute", lambda _context, kind, *_: OUTSIDE.search(kind) is not None),
+        (op_def_library, "_apply_op_helper", lambda kind, *_: OUTSIDE.search(kind) is not None),
+    ]

@@ -50,7 +50,7 @@ def import_(
     if as_json:
         console.emit(document)
     else:
-        _show(document, task, is_text=bool(deployment.task(document.task).characters))
+        _show(document, task)
 
 
 def _listed(counts: Mapping[str, int]) -> str:
@@ -60,10 +60,10 @@ def _listed(counts: Mapping[str, int]) -> str:
     return ", ".join(shown) + (f", and {more:,} more (--json lists them)" if more else "")
 
 
-def _show(document: "ImportDocument", task: str, *, is_text: bool) -> None:
+def _show(document: "ImportDocument", task: str) -> None:
     from edgetrain.text.classes import listed
 
-    sizes = document.examples_per_client.values()
+    sizes, is_text = document.examples_per_client.values(), document.is_text
     console.result(
         f"{document.examples:,} examples of task {document.task} for {document.clients} clients "
         f"({min(sizes)} to {max(sizes)} each), {document.test_examples:,} in the test set"

@@ -56,7 +56,7 @@ def predict(
 
     from edgetrain.sdk.models import predictions
     from edgetrain.sdk.models.documents import PredictionsDocument
-    from edgetrain.sdk.whole_files import replace_file
+    from edgetrain.support.whole_files import replace_file
 
     paths, folder = [*map(from_home, [*(inputs or ()), *([] if table is None else [table])])], from_home(model)
     if not paths:

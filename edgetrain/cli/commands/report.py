@@ -36,7 +36,7 @@ def report(
     The file works offline. With several runs, the report compares them.
     """
     from edgetrain.sdk.runs.documents import ReportDocument
-    from edgetrain.sdk.whole_files import replace_file
+    from edgetrain.support.whole_files import replace_file
 
     body = deployment.report(*runs).encode()
     try:

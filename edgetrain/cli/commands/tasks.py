@@ -60,11 +60,11 @@ def show(
     from edgetrain.reporting import numbers
     from edgetrain.runtime.engines import engine_of
     from edgetrain.tasks.compiler.building import chosen_model, described
-    from edgetrain.tasks.registry import get_task
+    from edgetrain.tasks.registry import find_task
 
-    chosen = get_task(task)
+    chosen = find_task(task, console.note)
     chosen = chosen.with_model(chosen_model(chosen, model))
-    chosen, spec = described(chosen, model)
+    chosen, spec = described(chosen, model, console.note)
     if spec is not None and spec.trainer is not None:
         document = describe(chosen).model_copy(
             update={"engine": "trainer", "sent": spec.parameters, "frozen": spec.constants or None}
@@ -209,6 +209,10 @@ def build(
     max_objects: Annotated[
         int | None, typer.Option(help="The most objects in one picture of such a detector.", show_default="64")
     ] = None,
+    fresh: Annotated[
+        bool,
+        typer.Option("--fresh", help="Build a task's file again, even if nothing that it depended on has changed."),
+    ] = False,
     deployment: "Deployment",
     cloud: CloudName,
     as_json: bool,
@@ -218,15 +222,16 @@ def build(
     Writes `program.tflite`, the initial `weights.safetensors`, `task.json`, and the parts of the `model.tflite` of published versions.
     """
     from edgetrain.sdk.tasks.building import build_task
+    from edgetrain.tasks.registry import find_task
 
     try:
-        document = deployment.build(task, out, model=model, classes=classes, max_objects=max_objects)
+        document = deployment.build(task, out, model=model, classes=classes, max_objects=max_objects, fresh=fresh)
     except (CloudNotRunning, NotDeployed):
         if cloud is CloudName.AWS:
             raise
         document = build_task(
             None,
-            deployment.task(task),
+            find_task(task, console.note),
             task,
             model=model,
             folder=out,

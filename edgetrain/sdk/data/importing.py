@@ -1,6 +1,7 @@
 """Imports the data and the training program of a task into a deployment."""
 
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 
 from edgetrain import keys
 from edgetrain.contracts import ProgramPointer, TaskSpec
@@ -14,6 +15,7 @@ from edgetrain.sdk.data.client_folders import ClientFolders, store_folders
 from edgetrain.sdk.data.task_data import Split, make_current, store_split
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.models.registry import list_models
+from edgetrain.sdk.reporter import Counter
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_first_program, use_program, with_names
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.current_task import file_of, find_index, read_index, read_program
@@ -32,7 +34,8 @@ def import_task(
     seed: int = 0,
     model: str | None = None,
     progress: Progress,
-    stored: Callable[[int, int], None] | None = None,
+    stored: Counter | None = None,
+    counting: AbstractContextManager[Counter | None] | None = None,
     built: BuiltProgram | None = None,
     replace: bool = True,
 ) -> ImportDocument:
@@ -42,7 +45,8 @@ def import_task(
     simulation's clients. `model` defaults to the
     current one, or to the task's first; for `detection`, to the one that was chosen by name, or else to that of its versions with
     such classes, or else to the one that suits the data.
-    `stored` receives the number of stored objects and the total. `built` is the result of `build_for`, if the caller has it. An interrupted
+    `stored` receives the number of stored objects and the total; or `counting` gives such a function, and is entered after the build.
+    `built` is the result of `build_for`, if the caller has it. An interrupted
     import does not affect runs. Without `replace`, data and a program that are current stay current.
 
     Raises:
@@ -64,12 +68,13 @@ def import_task(
             split.earlier_version = _pretrained_version(federation, task.name, split.labels)
     task = fitted_task(task, split, model, progress)
     built = built or load_or_build(task, model, progress=progress)
-    if isinstance(split, Split):
-        index = store_split(federation, task, split, stored, built.check_ids)
-    elif isinstance(split, ClientFolders):
-        index = store_folders(federation.data, built, split, stored)
-    else:
-        index = store_clients(federation, task, split, seed=seed, progress=stored, check=built.check_ids)
+    with counting or nullcontext(stored) as count:
+        if isinstance(split, Split):
+            index = store_split(federation, task, split, count, built.check_ids)
+        elif isinstance(split, ClientFolders):
+            index = store_folders(federation.data, built, split, count)
+        else:
+            index = store_clients(federation, task, split, seed=seed, progress=count, check=built.check_ids)
     built = with_names(federation.models, task, built, index)
     program, uploaded = store_build(federation, task, built)
     progress(f"Program {built.program_id} " + ("is uploaded." if uploaded else "is already uploaded."))
@@ -97,6 +102,7 @@ def import_task(
         model=built.model,
         program_id=built.program_id,
         program_uploaded=uploaded,
+        is_text=bool(task.characters),
     )
 
 

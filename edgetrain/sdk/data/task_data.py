@@ -21,7 +21,7 @@ from edgetrain.sdk.data.encoding import count_labels, encoding_of, identity_of
 from edgetrain.stores.base import ObjectStore, StoredObject
 from edgetrain.stores.current_task import write_index
 from edgetrain.tasks.base import Examples, Task
-from edgetrain.tasks.calls import load_examples
+from edgetrain.tasks.files.without_keras import own_examples
 from edgetrain.tasks.partition import dirichlet, groups_of
 
 #: Names of the tensors for inputs and labels (`TaskSpec.x`, `TaskSpec.y`).
@@ -77,7 +77,7 @@ def store_split(
         UsageError: the number of clients or alpha is invalid.
         DataInvalid: a stored object of this data set was modified.
     """
-    examples = load_examples(task)
+    examples = own_examples(task)
     if examples.sample_weight is not None and task.weighted is not True and task.class_weight is None:
         raise UsageError(
             f"the examples of task {task.name} have a {SAMPLE_WEIGHT}: expected `weighted = True` in the task, too"

@@ -7,8 +7,8 @@ from edgetrain import keys, limits
 from edgetrain.contracts import DetectorSpec
 from edgetrain.deployment.files import bundled_file
 from edgetrain.sdk.models.detr_weights import read_weights
-from edgetrain.sdk.whole_files import replace_file
 from edgetrain.support.user_cache import writable_folder
+from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.detr import description as detr
 from edgetrain.tasks.detr.conversion import convert, decoder_of

@@ -26,10 +26,10 @@ from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.definitions import EXPORT, has_export, model_change
 from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.sdk.models.registry import checked_files
-from edgetrain.sdk.whole_files import replace_file
 from edgetrain.stores.base import parse_record
 from edgetrain.stores.trainer_files import delivery_from
 from edgetrain.support.delivery import Delivery
+from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.files.loading import is_file
 from edgetrain.tasks.files.trainer_file import TrainerTask, code_of

@@ -12,8 +12,8 @@ from edgetrain.federated.privacy.conditions import conditions_of
 from edgetrain.prediction.versions import with_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
-from edgetrain.sdk.whole_files import replace_file
 from edgetrain.stores.base import ObjectStore, find_record, read_record, sha256_of
+from edgetrain.support.whole_files import replace_file
 
 
 def list_models(federation: Federation, task: str | None = None) -> Iterator[Manifest]:

@@ -18,9 +18,9 @@ from edgetrain.contracts.quality import Verdict
 from edgetrain.contracts.trainers import without_keras
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.sdk.runs.documents import RunDocument
-from edgetrain.sdk.whole_files import replace_file
 from edgetrain.support.installation import install_command
 from edgetrain.support.random_state import random_state_kept
+from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.base import Task
 from edgetrain.text.paths import from_home
 

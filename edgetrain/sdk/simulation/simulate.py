@@ -3,7 +3,7 @@
 import secrets
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, nullcontext
+from contextlib import ExitStack
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
@@ -148,10 +148,10 @@ def simulate(
         tidy = None if kept else TidyFolder(place / "runs")
         stores = stores if tidy is None else replace(stores, runs=tidy)
         federation = federation_of(stores)
-        with reporter.counting("folders") if chosen.reads_own_data else nullcontext(None) as stored:
-            imported = import_task(
-                federation, chosen, source, seed=seed, model=model, progress=lambda _: None, stored=stored, built=built
-            )
+        counting = reporter.counting("folders") if chosen.reads_own_data else None
+        imported = import_task(
+            federation, chosen, source, seed=seed, model=model, progress=lambda _: None, counting=counting, built=built
+        )
         for note in imported.notes:
             reporter.note(shortened(note))
         run_input = complete_input(federation, wanted, lambda: chosen)

@@ -13,8 +13,8 @@ from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.sites.documents import Approval
 from edgetrain.sdk.sites.homes import PRIVATE, STATE_FOLDER
 from edgetrain.sdk.sites.log import LOOKED_AT
-from edgetrain.sdk.whole_files import replace_file
 from edgetrain.stores.base import ObjectStore
+from edgetrain.support.whole_files import replace_file
 
 HASH: Final = re.compile("[0-9a-f]{64}")
 

@@ -12,8 +12,8 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import SitePolicy
 from edgetrain.errors import SiteInvalid
-from edgetrain.sdk.whole_files import replace_file
 from edgetrain.site.policy_file import policy_of, read_policy
+from edgetrain.support.whole_files import replace_file
 from edgetrain.text.decoding import decode
 
 HEADING: Final = (

@@ -16,6 +16,8 @@ from edgetrain.sdk.tasks.changes import task_in_use, upload_build
 from edgetrain.stores.current_task import find_index
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.compiler import building
+from edgetrain.tasks.files.memory import forget
+from edgetrain.tasks.registry import file_of
 
 #: Room for the objects of a picture, if a user names a detector's classes, and no data show how full the pictures are.
 OBJECTS: Final = 64
@@ -51,7 +53,7 @@ def build_task(
                 note(WITHOUT_PICTURES)
             task = own.with_objects(OBJECTS)
         task = _described(own, task, classes_of(DataOptions(classes=classes)), max_objects)
-    built = building.build_program(task, model, progress=note)
+    built = building.recalled_program(task, model, progress=note) or building.build_program(task, model, progress=note)
     building.keep_program(built, progress=note)
     bucket: str | None = None
     not_uploaded: str | None = "no cloud is running (start one with `edgetrain up`, then build again)"
@@ -76,6 +78,12 @@ def build_task(
         uploaded_to=bucket,
         not_uploaded=not_uploaded,
     )
+
+
+def forget_task(typed: str) -> None:
+    """Make the next use of a task's file execute it, and build its model."""
+    if (file := file_of(typed)) is not None:
+        forget(file)
 
 
 def _described(own: Task, task: Task, classes: tuple[str, ...], max_objects: int | None) -> Task:

@@ -14,6 +14,7 @@ from edgetrain.support.random_state import random_state_kept
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import build_model
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
+from edgetrain.tasks.files.stand_ins import real_task
 from edgetrain.tasks.files.trainer_file import TrainerTask
 from edgetrain.tasks.silence import quiet
 
@@ -30,7 +31,7 @@ def store_seeded_weights(federation: Federation, name: str, task: Callable[[], T
     key = keys.seeded_weights(name, program.program_id, seed)
     if federation.models.find(key) is not None:
         return
-    fitted = task_in_use(federation, task()).with_model(spec.model)
+    fitted = task_in_use(federation, real_task(task())).with_model(spec.model)
     drawn = _of_trainer(fitted, seed) if isinstance(fitted, TrainerTask) else _of_keras(fitted, spec.model, seed)
     if tuple(TensorSpec(name=weight, shape=array.shape) for weight, array in drawn.items()) != spec.weights:
         raise TaskChanged(f"the model of task {name!r} has changed since its program was built: import the task again")

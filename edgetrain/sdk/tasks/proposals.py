@@ -36,14 +36,14 @@ def task_for(
     from edgetrain.sdk.data.public_values import classes_of, public_values_of
     from edgetrain.sdk.data.sources import existing_folder, public_files_of, tables_of
     from edgetrain.tasks.files.new_task import write_new
-    from edgetrain.tasks.registry import get_task, new_file
+    from edgetrain.tasks.registry import find_task, new_file
 
     kind, public = "csv" if frames else options.source(), public_values_of(options)
     learned: Learned | None = None if options.learn is None else Kind(options.learn).value
     dataset = public_files_of(options)
     file = new_file(name) if dataset or kind in ("csv", "images") else None
     if file is None:
-        yield _existing(get_task(name), learned, public)
+        yield _existing(find_task(name, reporter.note), learned, public)
         return
     folder, path = (
         "the DataFrames" if frames else dataset.name if dataset else options.path(kind or ""),
@@ -67,14 +67,14 @@ def task_for(
     write_new(file, source)
     try:
         if survey is not None and public is not None:
-            source, how = _with_statistics(get_task(path), survey, public, options, seed)
+            source, how = _with_statistics(find_task(path, reporter.note), survey, public, options, seed)
             file.write_text(source, encoding="utf-8")
             reasons.append(how)
         reporter.note(f"Task {name} does not exist yet. Generated {file} from the data in {folder}:")
         for reason in reasons:
             reporter.note(f"- {reason}")
         reporter.note(f"\n{source}")
-        yield get_task(path)
+        yield find_task(path, reporter.note)
     except BaseException:
         file.unlink(missing_ok=True)
         raise

@@ -29,7 +29,7 @@ def check_changes(session: "Session", wanted: "WantedRun") -> None:
     if run_id is not None and federation.runs.find(keys.run_record(run_id)) is not None:
         session.check_task(typed)
         return
-    task = changeable_task(typed)
+    task = changeable_task(typed, note)
     needs_no_data = wanted.parsed.devices > 0 or (task is not None and task.is_trainer)
     if needs_no_data:
         build_without_import(session, typed, task, needs_labels=not wanted.parsed.sites)
@@ -65,16 +65,16 @@ def build_without_import(
     from edgetrain.sdk.tasks.programs import current_program
     from edgetrain.stores.current_task import find_index
     from edgetrain.tasks.compiler.building import load_or_build
-    from edgetrain.tasks.registry import changeable_task, file_here, get_task, task_names
+    from edgetrain.tasks.registry import changeable_task, file_here, find_task, task_names
 
     federation, note = session.federation, session.reporter.note
-    task = task or changeable_task(typed)
+    task = task or changeable_task(typed, note)
     if (
         task is None
         and (typed in task_names() or file_here(typed))
         and current_program(federation.models, typed) is None
     ):
-        task = get_task(typed)
+        task = find_task(typed, note)
     if task is None:
         return
     if find_index(federation.data, task.name) is not None:
@@ -103,7 +103,7 @@ def prepare_job(connect: Callable[[], "Federation"], typed: str, note: Callable[
     from edgetrain.stores.current_task import find_job_archive, has_trainer, read_index, read_program
     from edgetrain.tasks.registry import changeable_task, task_names
 
-    task = changeable_task(typed)
+    task = changeable_task(typed, note)
     if task is not None and task.is_trainer:
         raise UsageError(without_central(task.name))
     if task is not None:

@@ -1,11 +1,11 @@
 """Build a task's training program, or take it from the user's cache folder."""
 
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import AbstractContextManager, ExitStack
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from edgetrain import keys
 from edgetrain.contracts import Contract, TaskSpec
@@ -18,10 +18,22 @@ from edgetrain.support.installation import OF_TASKS, check_versions, install_com
 from edgetrain.support.user_cache import cache_folder
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.calls import OURS, models_of
-from edgetrain.tasks.compiler.built_programs import BuiltProgram, entry_key, program_id_of, read_entry, write_entry
+from edgetrain.tasks.compiler.built_programs import (
+    BuiltProgram,
+    entry_key,
+    program_id_of,
+    read_entry,
+    task_sha256,
+    write_entry,
+)
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.trainers import trainer_program
+from edgetrain.tasks.files.memory import note_obstacle, recall, recorded, remember
+from edgetrain.tasks.files.plain_values import text_of
+from edgetrain.tasks.files.recording import has_keras
+from edgetrain.tasks.files.stand_ins import attributes_of, changes_of, known_file, real_task, with_attributes
 from edgetrain.tasks.files.trainer_file import TrainerTask
+from edgetrain.tasks.phases import BUILDING, CHECKING, CONVERTING, FREEZING, IMPORTING, phase, shown
 from edgetrain.tasks.silence import quiet
 
 if TYPE_CHECKING:
@@ -30,6 +42,8 @@ if TYPE_CHECKING:
 Progress = Callable[[str], None]
 
 IN_LITERT: Final = "this model trains in LiteRT, which is slower than the engine in C"
+#: What is remembered about a model of a task's file.
+PROGRAM, DESCRIPTION = "program", "description"
 
 
 def build_program(task: Task, model: str | None = None, *, progress: Progress | None = None) -> BuiltProgram:
@@ -44,33 +58,84 @@ def build_program(task: Task, model: str | None = None, *, progress: Progress | 
         LayerNotSupported: the model has a layer that no program can train; the message names it.
         ProgramInvalid: the result does not train as Keras does.
     """
-    return _program(task, chosen_model(task, model), progress or _say_nothing, None)
+    return _program(task, chosen_model(task, model), progress, None)
 
 
-def _program(task: Task, name: str, report: Progress, cache: Path | None) -> BuiltProgram:
+def _program(task: Task, name: str, progress: Progress | None, cache: Path | None) -> BuiltProgram:
     """Build the task's Keras model. Return its program from `cache`, if that still equals the model, or else a new one."""
     if isinstance(task, TrainerTask):
-        return _of_trainer(task, report)
-    task = task.with_model(name)
-    if cache is None:
-        report("importing TensorFlow")
-    with ExitStack() as stack:
+        return _of_trainer(task, progress or _say_nothing)
+    asked, task = task.with_model(name), real_task(task).with_model(name)
+    with shown(progress, task.name) as report, ExitStack() as stack:
+        if cache is None:
+            report(IMPORTING)
         with quiet():
-            model = stack.enter_context(_import_preparing().prepared(task, name))
-            from edgetrain.tasks.compiler.checking import check_program
-            from edgetrain.tasks.compiler.examples import ids_of
-            from edgetrain.tasks.compiler.fingerprints import fingerprint
+            with recorded(known_file(task)):
+                model = stack.enter_context(_prepared(task, name))
+                from edgetrain.tasks.compiler.checking import check_program
+                from edgetrain.tasks.compiler.examples import ids_of
+                from edgetrain.tasks.compiler.fingerprints import fingerprint
 
-            key = entry_key(task, name, None if is_built_in(task) else fingerprint(model.model, model.spec))
+                traced = None if is_built_in(task) else fingerprint(model.model, model.spec)
+            key = entry_key(task, name, traced)
             built = None if cache is None else read_entry(cache / task.name / key, task.name, name)
             if built is not None:
+                phase(CHECKING)
                 spec = model.spec.model_copy(update={"plan": built.spec.plan})
                 check_program(built.files[keys.PROGRAM_FILE], spec, model.reference)
-        for remark in model.remarks:
+        for remark in (*model.remarks, *(built.remarks if built else ())):
             report(remark)
-        if built is None:
-            built = _converted(model, report)
-        return replace(built, key=key, ids=ids_of(model.model))
+        built = replace(built or _converted(model, report), key=key, ids=ids_of(model.model))
+        _remember(asked, name, model, (key, built.ids, model.remarks), report)
+        return built
+
+
+def _prepared(task: Task, name: str) -> "AbstractContextManager[Prepared]":
+    phase(BUILDING if has_keras() else IMPORTING)
+    preparing = _import_preparing()
+    phase(BUILDING)
+    return cast("AbstractContextManager[Prepared]", preparing.prepared(task, name))
+
+
+def _topic(task: Task, name: str, what: str) -> str | None:
+    """Return the topic under which this is remembered for one of a file's models, or None if the task has changes that are not plain."""
+    changes = None if known_file(task) is None else text_of(sorted(changes_of(task).items()))
+    return changes and f"{what} {name} {task_sha256(task)} {changes}"
+
+
+def _remember(task: Task, name: str, model: "Prepared", program: object, report: Progress) -> None:
+    """Remember a model's description, and how to find its `program` if it has one, for processes without TensorFlow."""
+    file = known_file(task)
+    for what, value in ((DESCRIPTION, file and (attributes_of(model.task), model.spec)), (PROGRAM, program)):
+        if file is not None and value is not None and (topic := _topic(task, name, what)) is not None:
+            remember(file, topic, value)
+    if file is not None and program is not None:
+        note_obstacle(file, report)
+
+
+def _recall(task: Task, name: str, what: str) -> Any:
+    task = task.with_model(name)
+    file, topic = known_file(task), _topic(task, name, what)
+    return None if file is None or topic is None else recall(file, topic)
+
+
+def recalled_program(
+    task: Task, model: str | None = None, *, cache: Path | None = None, progress: Progress | None = None
+) -> BuiltProgram | None:
+    """Return the program of a task's file from the cache, and repeat the remarks of its build, if nothing that it depended on has changed.
+
+    Raises:
+        UsageError: the task has no model of this name.
+    """
+    name = chosen_model(task, model)
+    if (known := _recall(task, name, PROGRAM)) is None:
+        return None
+    key, ids, remarks = known
+    if (built := read_entry((cache or default_cache()) / task.name / key, task.name, name)) is None:
+        return None
+    for remark in (*remarks, *built.remarks):
+        (progress or _say_nothing)(remark)
+    return replace(built, key=key, ids=ids)
 
 
 def _of_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
@@ -89,11 +154,16 @@ def _of_trainer(task: TrainerTask, report: Progress) -> BuiltProgram:
     return built
 
 
-def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
+def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
     from edgetrain.tasks.compiler import exporting, variables
 
-    spec, halves, learner = model.spec, model.halves, model.learner
-    report(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)")
+    def report(remark: str) -> None:
+        remarks.append(remark)
+        progress(remark)
+
+    spec, halves, learner, remarks = model.spec, model.halves, model.learner, list[str]()
+    progress(f"converting {spec.task}/{spec.model} ({model.model.count_params():,} parameters)")
+    phase(CONVERTING)
     with quiet():
         slow = None if spec.plan else exporting.unplanned_because(learner, spec)
     if not spec.weights:
@@ -102,7 +172,8 @@ def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
         report(f"{IN_LITERT}: {slow}")
     with quiet():
         program = exporting.export_program(learner, spec, front=halves and halves.front)
-    report("checking the program against Keras")
+    progress("checking the program against Keras")
+    phase(CHECKING)
     spec, frozen = _frozen(model.model, _checked(program, model, report), report)
     files = {
         keys.PROGRAM_FILE: program,
@@ -111,7 +182,7 @@ def _converted(model: "Prepared", report: Progress) -> BuiltProgram:
         **frozen,
         **licence_files(model.model),
     }
-    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files)
+    return BuiltProgram(spec.task, spec.model, program_id_of(files), spec, files, remarks=tuple(remarks))
 
 
 def _checked(program: bytes, model: "Prepared", report: Progress) -> TaskSpec:
@@ -147,15 +218,16 @@ def load_or_build(
 ) -> BuiltProgram:
     """Return the program from the cache, or build it as `build_program` does.
 
-    For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model is always built, because it may depend on any file
-    or variable: only its conversion is saved. `cache` is a folder, by default the user's. A damaged entry is built again.
+    For Edgetrain's own tasks, TensorFlow is imported only to build. A user's Keras model may depend on any file or variable. It is built
+    unless `recalled_program` knows that none has changed, and then only its conversion is saved. `cache` is a folder, by default the
+    user's. A damaged entry is built again.
 
     Raises:
         UsageError, TaskInvalid, ExtraMissing, LayerNotSupported, ProgramInvalid: see `build_program`.
     """
     name, cache = chosen_model(task, model), cache or default_cache()
     if not is_built_in(task):
-        built = _program(task, name, progress or _say_nothing, cache)
+        built = recalled_program(task, name, cache=cache, progress=progress) or _program(task, name, progress, cache)
     elif (known := read_entry(cache / task.name / entry_key(task, name), task.name, name)) is not None:
         return known
     else:
@@ -183,7 +255,7 @@ def built_before(task: Task, model: str | None = None) -> BuiltProgram | None:
     return read_entry(default_cache() / task.name / entry_key(task, name), task.name, name)
 
 
-def described(task: Task, model: str | None = None) -> tuple[Task, TaskSpec | None]:
+def described(task: Task, model: str | None = None, progress: Progress | None = None) -> tuple[Task, TaskSpec | None]:
     """Return the task with what its model was compiled with, and the `task.json` of its program if that is known without a conversion.
 
     Raises:
@@ -194,7 +266,14 @@ def described(task: Task, model: str | None = None) -> tuple[Task, TaskSpec | No
     if is_built_in(task) or find_spec("keras") is None:
         built = built_before(task, model)
         return task, None if built is None else built.spec
-    with quiet(), _import_preparing().prepared(task, chosen_model(task, model)) as prepared:
+    name = chosen_model(task, model)
+    if (known := _recall(task, name, DESCRIPTION)) is not None:
+        return with_attributes(task, known[0]), known[1]
+    real = real_task(task)
+    with shown(progress, task.name) as report, quiet(), ExitStack() as stack:
+        with recorded(known_file(real)):
+            prepared = stack.enter_context(_prepared(real, name))
+        _remember(task.with_model(name), name, prepared, None, report)
         return prepared.task, prepared.spec
 
 
@@ -224,6 +303,7 @@ def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dic
     """Return `spec` with the weights' positions in a frozen model, and that model's files; unchanged if it cannot be frozen."""
     from edgetrain.tasks.compiler.templates import template_of
 
+    phase(FREEZING)
     try:
         with quiet():
             template = template_of(model, spec.model_copy(update={"features": None, "weighted": False}))

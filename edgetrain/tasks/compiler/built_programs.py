@@ -111,6 +111,8 @@ class BuiltProgram:
     files: Mapping[str, bytes]
     key: str | None = field(default=None, compare=False)
     ids: tuple[Ids, ...] = field(default=(), compare=False)
+    #: What the conversion of a user's model had to say.
+    remarks: tuple[str, ...] = field(default=(), compare=False)
     #: Has the files that a trainer names, which are not among `files`.
     delivery: Delivery = field(default=NO_FILES, compare=False)
 
@@ -196,10 +198,12 @@ def read_entry(entry: Path, task: str, model: str) -> BuiltProgram | None:
     """Return the entry, or None if there is none or it is damaged."""
     try:
         files = {path.name: path.read_bytes() for path in entry.iterdir()}
-        program_id = json.loads(files.pop(RECORD))["program_id"]
+        record = json.loads(files.pop(RECORD))
+        program_id, remarks = record["program_id"], tuple(record["remarks"])
         if program_id != program_id_of(files):
             return None
-        return BuiltProgram(task, model, program_id, TaskSpec.model_validate_json(files[keys.SPEC_FILE]), files)
+        spec = TaskSpec.model_validate_json(files[keys.SPEC_FILE])
+        return BuiltProgram(task, model, program_id, spec, files, remarks=remarks)
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
@@ -211,7 +215,7 @@ def write_entry(entry: Path, built: BuiltProgram) -> None:
     try:
         for name, body in built.files.items():
             (fresh / name).write_bytes(body)
-        (fresh / RECORD).write_text(json.dumps({"program_id": built.program_id}))
+        (fresh / RECORD).write_text(json.dumps({"program_id": built.program_id, "remarks": built.remarks}))
         if read_entry(entry, built.task, built.model) is None:
             shutil.rmtree(entry, ignore_errors=True)  # damaged, or missing
         try:

@@ -1,6 +1,8 @@
 """Tasks whose file contains a Keras model and little else: the rest is derived from the model and the file's name."""
 
+import random
 import re
+import sys
 from collections.abc import Callable, Mapping
 from functools import partial
 from importlib.util import find_spec
@@ -13,15 +15,15 @@ import numpy as np
 from edgetrain.contracts import ClientSettings, Kind, TaskOrigin, TensorSpec
 from edgetrain.errors import ExtraMissing, UsageError
 from edgetrain.support.installation import OF_TASKS, check_versions, install_command
+from edgetrain.support.random_state import random_state_kept
 from edgetrain.tables import Columns
-from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_MODEL, OF_THE_TASK, Examples, Task
+from edgetrain.tasks.base import COMPILE, DEFAULT, OF_THE_MODEL, OF_THE_TASK, Examples, ModelShapes, Task
 from edgetrain.tasks.kinds import CLASSES, LOSSES, loss_named
+from edgetrain.tasks.phases import BUILDING, IMPORTING, phase
 from edgetrain.tasks.silence import quiet
 
 if TYPE_CHECKING:
     import keras
-
-    from edgetrain.tasks.model_shapes import ModelShapes
 
 MODEL: Final = "model"
 #: Variables in the file that have the same meaning as a task's attributes.
@@ -49,7 +51,7 @@ class ShortTask(Task):
     """A task derived from a file's `model` and its optional `load`."""
 
     title: ClassVar[str]
-    shapes: ClassVar["ModelShapes"]
+    shapes: ClassVar[ModelShapes]
     #: The model that the file has, unless it has a function.
     original: ClassVar[Any]
     _build: ClassVar[Callable[[], Any]]
@@ -96,11 +98,13 @@ def prepare_keras(source: bytes) -> None:
     each time.
     """
     if KERAS.search(source):
+        phase(IMPORTING)
         with quiet():
             try:
                 import keras
             except ImportError:  # executing the file gives a better message
                 return
+        phase(BUILDING)
         keras.utils.clear_session(free_memory=False)
         keras.utils.set_random_seed(SEED)
 
@@ -135,6 +139,7 @@ def short_task(module: ModuleType, path: Path, example: tuple[int, ...] | None =
         "__module__": module.__name__,
     }
     example = (settings["columns"].width,) if "columns" in settings else example
+    phase(BUILDING if "keras" in sys.modules else IMPORTING)
     with quiet():
         return _of_model(path.stem, defined, attributes, settings, settings["x"].shape if "x" in settings else example)
 
@@ -150,8 +155,12 @@ def _of_model(
     from edgetrain.tasks.copies import copy_of
     from edgetrain.tasks.model_shapes import functional, shapes_of
 
+    phase(BUILDING)
     is_object = isinstance(defined, keras.Model)
-    model = defined if is_object else defined()
+    with random_state_kept():  # so that the initial weights do not count as unseeded numbers
+        random.seed(SEED)
+        np.random.seed(SEED)
+        model = defined if is_object else defined()
     known = functional(model, example)
     shapes, outputs = shapes_of(known), outputs_of(known)
     compiled = None if "loss" in settings else compiled_loss(model, outputs, shapes.ending, settings.get("kind"))
@@ -186,7 +195,7 @@ def _of_model(
     return task
 
 
-def _following(shapes: "ModelShapes", defined: Mapping[str, Any]) -> dict[str, Any]:
+def _following(shapes: ModelShapes, defined: Mapping[str, Any]) -> dict[str, Any]:
     """Return what a model's shapes determine: those of the task, its default loss, and a number as the name of each class.
 
     A single output is a learned number, or with a sigmoid or a binary loss the second of two classes. Several outputs are numbers, or with

@@ -1,6 +1,7 @@
 """Heavy packages are not imported where they are not needed, checked in new processes."""
 
 import json
+import os
 import subprocess
 import sys
 
@@ -8,6 +9,7 @@ from edgetrain import keys
 from edgetrain.tasks.compiler import built_programs
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.specs import task_spec
+from edgetrain.tasks.phases import PHASES
 from edgetrain.tasks.registry import get_task
 
 HEAVY = ("ai_edge_litert", "keras", "sklearn", "tensorflow")
@@ -46,3 +48,73 @@ def test_a_build_from_the_cache_needs_no_tensorflow(tmp_path):
         f"assert built.program_id == {built.program_id!r}"
     )
     assert loaded(program, str(tmp_path)) == []
+
+
+TASK_FILE = """
+import os
+
+import keras
+import numpy as np
+from sizes import ROWS
+
+
+class Own(keras.Model):
+    def test_step(self, data):
+        return super().test_step(data)
+
+
+x = keras.Input((2,))
+model = Own(x, keras.layers.Dense(int(os.environ["CLASSES"]))(keras.layers.Flatten()(keras.layers.Embedding(ROWS, 2)(x))))
+
+
+def load():
+    return np.random.randint(0, ROWS, (60, 2)), np.arange(60) % 2
+"""
+USE = """
+import json, sys
+from pathlib import Path
+import edgetrain
+from edgetrain.cli.commands import tasks
+from edgetrain.sdk.tasks.building import build_task
+from edgetrain.tasks import phases, registry
+from edgetrain.tasks.compiler.building import load_or_build
+
+phases.QUIET_SECONDS, notes = 0, []
+result = edgetrain.simulate("net.py", clients=2, rounds=1, processes=1, say=notes.append)
+used = {"notes": notes, "weights": [array.tolist() for array in result.weights.values()]}
+if "keras" not in sys.modules:
+    tasks.show("net.py", as_json=True)
+    build_task(None, registry.find_task("net.py"), "net.py", model=None, folder=Path("out"), note=print)
+    used["ids"] = load_or_build(registry.find_task("net.py")).ids[0].rows
+print(json.dumps({**used, "name": registry.name_of("net.py"), "heavy": [name for name in ("keras", "tensorflow") if name in sys.modules]}))
+"""
+
+
+def test_a_second_run_of_an_unchanged_file_needs_no_tensorflow(tmp_path):
+    def output(program, classes="2"):
+        environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path / "cache"), "CLASSES": classes}
+        done = subprocess.run(
+            [sys.executable, "-c", program],
+            capture_output=True,
+            text=True,
+            check=False,
+            cwd=tmp_path / "task",
+            env=environment,
+        )
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout.splitlines()[-1])
+
+    (tmp_path / "task").mkdir()
+    (tmp_path / "task" / "net.py").write_text(TASK_FILE)
+    (tmp_path / "task" / "sizes.py").write_text("ROWS = 5")
+    first, second = output(USE), output(USE)
+    assert (first["heavy"], second["heavy"]) == (["keras", "tensorflow"], [])
+    assert (second["weights"], second["name"], second["ids"]) == (first["weights"], "net", 5)
+    shown = {note.partition(" s, ")[2] for note in first["notes"] if note.startswith("Building net: ")}
+    assert shown == {f"phase {at} of 5, {name}" for at, name in enumerate(PHASES, 1)}
+    remarks = [note for note in first["notes"] if not note.startswith(("Building ", "converting ", "checking "))]
+    assert second["notes"] == remarks
+    assert "test_step is not used" in remarks[0]
+    recalled = "from pathlib import Path; from edgetrain.tasks.files.stand_ins import name_recalled; "
+    recalled += "print(int(name_recalled(Path('net.py')) is not None))"
+    assert (output(recalled), output(recalled, classes="3")) == (1, 0)

@@ -303,6 +303,9 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     # These make the programs of own trainers, which are never cached.
     without_effect |= {"contracts.trainers", "tasks.files.trainer_file", "tasks.compiler.trainers"}
     without_effect |= {"runtime.trainers.named_files"}
+    # These show a build's progress, or find its key again. What they remember holds only for the same sources.
+    without_effect |= {"tasks.phases", "tasks.files.memory", "tasks.files.recording", "tasks.files.stand_ins"}
+    without_effect |= {"support.random_state", "tasks.files.plain_values"}
     # These find and pack the pretrained detector, whose checksum is in tasks/builtin/objects.py.
     without_effect |= {"deployment.files", "deployment.npm", "support.archives"}
     root = Path(built_programs.edgetrain.__file__).parent

@@ -1,0 +1,110 @@
+"""The facts about this machine on which a task's file may depend. Each has a name, and can be observed again without executing the file."""
+
+import hashlib
+import os
+import site
+import stat
+import sys
+import sysconfig
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+from importlib.machinery import PathFinder
+from pathlib import Path
+from typing import Final
+
+import edgetrain
+
+#: A kind from `KINDS`, and the arguments of its function. A relative path is meant from the current folder.
+Fact = tuple[str, ...]
+
+#: A larger file is compared by its place on the disk and its times. A smaller one could change twice within one tick of their clock.
+HASHED_BYTES: Final = 64 * 2**20
+#: It changes only what TensorFlow prints, and `edgetrain.tasks.silence` sets it.
+LOG_LEVEL: Final = "TF_CPP_MIN_LOG_LEVEL"
+OURS: Final = Path(edgetrain.__file__).parent
+
+
+def observe(fact: Fact) -> str:
+    """Return a checksum of the fact's current value. The value itself may be a secret."""
+    kind, *arguments = fact
+    try:
+        value = KINDS[kind](*arguments)
+    except (OSError, ValueError) as error:  # such as that of a missing file, which the task has seen, too
+        value = type(error).__name__
+    return hashlib.sha256(repr(value).encode(errors="backslashreplace")).hexdigest()
+
+
+def is_installed(file: str) -> bool:
+    """Return whether a file belongs to Python, to an installed package or to Edgetrain."""
+    return file.startswith(_installations())
+
+
+@cache
+def _installations() -> tuple[str, ...]:
+    folders = [sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")]
+    folders += [*site.getsitepackages(), site.getusersitepackages(), str(OURS)]
+    return ("<frozen ", *(f"{folder}{os.sep}" for folder in folders))
+
+
+def _status(path: str) -> object:
+    status = Path(path).stat()
+    of_file = () if stat.S_ISDIR(status.st_mode) else (status.st_size, status.st_mtime_ns)
+    return status.st_mode, of_file, Path(path).is_symlink() and Path(path).readlink()
+
+
+def _content(path: str) -> object:
+    status = Path(path).stat()
+    if not stat.S_ISREG(status.st_mode):
+        return stat.S_IFMT(status.st_mode)
+    if status.st_size > HASHED_BYTES:
+        return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+    with Path(path).open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def _listing(path: str) -> object:
+    """Return a folder's entries with their status, which `os.scandir` gives without another call that could be recorded."""
+    entries = (entry for entry in Path(path).iterdir() if entry.name != "__pycache__")
+    return [(entry.name, entry.exists() and _status(str(entry))) for entry in entries]
+
+
+def _module(name: str, *folders: str) -> object:
+    """Return where a module is in these folders, or else on Python's path."""
+    spec = PathFinder.find_spec(name.rpartition(".")[2], [*folders] or None)
+    return spec and (spec.origin, list(spec.submodule_search_locations or ()))
+
+
+def _software() -> object:
+    """Return the versions of Python and of all installed packages, and the state of Edgetrain's sources."""
+    endings, folders = ("*.dist-info", "*.egg-info", "*.pth"), [Path(folder) for folder in sys.path]
+    packages = (path for folder in folders for ending in endings for path in folder.glob(ending))
+    return sys.version, sys.prefix, _times(packages), _times(OURS.rglob("*.py"))
+
+
+def _times(paths: Iterable[Path]) -> object:
+    return sorted({(str(path.absolute()), (status := path.lstat()).st_size, status.st_mtime_ns) for path in paths})
+
+
+def _variables_of_keras() -> object:
+    """Return the environment variables that Keras and TensorFlow read while they are imported, or from C."""
+    names = (name for name in os.environ if name.startswith(("KERAS_", "TF_")) and name != LOG_LEVEL)
+    return sorted((name, os.environ[name]) for name in names)
+
+
+def _settings_of_keras() -> object:
+    home = Path("~").expanduser()
+    usual = (home if os.access(home, os.W_OK) else Path("/tmp")) / ".keras"  # noqa: S108 (where Keras looks)
+    return _content(str(Path(os.environ.get("KERAS_HOME", usual), "keras.json").expanduser()))
+
+
+KINDS: Final[Mapping[str, Callable[..., object]]] = {
+    "content": _content,
+    "status": _status,
+    "listing": _listing,
+    "module": _module,
+    "variable": lambda name: os.environ.get(name),
+    "current folder": Path.cwd,
+    "software": _software,
+    "variables of Keras": _variables_of_keras,
+    "settings of Keras": _settings_of_keras,
+}

@@ -1,0 +1,399 @@
+"""Record the facts on which a task's file and its models depend, while they are executed (ADR 29).
+
+Python's audit events report most of them. Functions without such an event are replaced for a while by ones that report their calls.
+"""
+
+import builtins
+import inspect
+import os
+import random
+import re
+import sys
+import tempfile
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import cache, partial
+from importlib.machinery import PathFinder
+from importlib.util import resolve_name
+from pathlib import Path
+from types import CodeType, FrameType, ModuleType
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.tasks.files.observations import LOG_LEVEL, Fact, is_installed, observe
+from edgetrain.tasks.files.recordable import CHANGES, EVENTS, MODULES, names_in
+from edgetrain.tasks.phases import THREAD
+
+#: What these modules open is no input of a task. The modules that it imports are recorded separately, and Keras asks for the free memory.
+SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil)\b")
+#: These only look for a task's sources, whose checksum is compared separately.
+FINDING: Final = ("edgetrain.tasks.files.loading", "edgetrain.tasks.files.beside", "edgetrain.text.python_sources")
+#: These draw unseeded numbers only for names.
+OF_KERAS: Final = ("keras", "tensorflow")
+#: Module -> its functions that read the file which is their first argument in C. A dot follows the name of a class.
+READERS: Final = {
+    "h5py": ("File.__init__",),
+    "safetensors": ("safe_open",),
+    "safetensors.numpy": ("safe_open",),
+    "safetensors.tensorflow": ("safe_open",),
+}
+WRITING: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
+UNSEEDED: Final = "draws random numbers without a seed"
+
+
+def has_keras() -> bool:
+    """Return whether this process has imported Keras or TensorFlow."""
+    return any(name in sys.modules for name in OF_KERAS)
+
+
+class Recording:
+    """The `facts` that a file's code has depended on in this process, with their checksums; or the `obstacle` to knowing them all."""
+
+    def __init__(self, file: Path) -> None:
+        self.file = file
+        self.facts: dict[Fact, str] = {}
+        self.obstacle: str | None = None
+        #: The user's modules that the code has imported.
+        self.modules: set[str] = set()
+        self._path, self._keras = [*sys.path], _state_of_keras()
+        self._variables: set[str] = {LOG_LEVEL}  # those that the code has set
+        self._temporary: tuple[str, ...] = ()
+        self._unseeded: dict[Callable[[], Any], Any] = {}
+        self._replaced: set[tuple[Any, str]] = set()
+        self._stack: ExitStack | None = None
+        self._busy = threading.local()
+        for fact in (("software",), ("variables of Keras",), ("content", str(file))):
+            self._add(*fact)
+
+    @property
+    def is_complete(self) -> bool:
+        """Return whether all facts are known, and no file has changed since it was read."""
+        files = (fact for fact in self.facts if fact[0] in ("content", "status", "listing"))
+        return self.obstacle is None and all(observe(fact) == self.facts[fact] for fact in files)
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Record during the block."""
+        if _state_of_keras() != self._keras:
+            self._give_up("shares Keras with other code")
+        if self.obstacle is not None:
+            yield
+            return
+        tempfile.gettempdir()  # its first call tries several folders
+        self._note_generators([random.getstate, _state_of_numpy])
+        self._replaced.clear()
+        with ExitStack() as self._stack:
+            self._watch_python()
+            self._watch_libraries()
+            _listeners().append(self._heard)
+            try:
+                yield
+            finally:
+                _listeners().remove(self._heard)
+                self._stack = None
+        self._check_generators()
+        self._keras = _state_of_keras()
+        if has_keras():  # its first import writes them
+            self._add("settings of Keras")
+
+    def _add(self, *fact: str) -> None:
+        value = observe(fact)
+        if self.facts.setdefault(fact, value) != value:
+            self._give_up(f"depends on something that has changed meanwhile ({' '.join(fact)})")
+
+    def _give_up(self, obstacle: str) -> None:
+        self.obstacle = self.obstacle or obstacle
+
+    def _report(self, listener: Callable[..., None], /, *arguments: Any, **keywords: Any) -> None:
+        """Pass on what the task's code has caused, and not what the listeners themselves do."""
+        if self._stack is None or self.obstacle is not None or getattr(self._busy, "is_set", False):
+            return
+        self._busy.is_set = True
+        try:
+            if threading.current_thread().name != THREAD and not _is_silent():
+                listener(*arguments, **keywords)
+        finally:
+            self._busy.is_set = False
+
+    # --- Python's events
+
+    def _heard(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event == "open":
+            self._report(self._written if arguments[2] & WRITING else self._read, arguments[0])
+        elif event in ("os.listdir", "os.scandir"):
+            self._report(self._used, "listing", "." if arguments[0] is None else arguments[0])
+        elif event in CHANGES:
+            self._report(self._written, arguments[0])
+        elif event in EVENTS:
+            self._report(self._give_up, EVENTS[event])
+        elif event in ("os.putenv", "os.unsetenv"):
+            self._variables.add(os.fsdecode(arguments[0]))
+        elif event in ("tempfile.mkstemp", "tempfile.mkdtemp") and Path(arguments[0]).name:
+            self._temporary += (os.fsdecode(arguments[0]),)
+        elif event.endswith(".find_class"):
+            self._report(self._give_up, "reads pickled objects")
+        elif event == "exec" and isinstance(code := arguments[0], CodeType) and self._is_users(code.co_filename):
+            self._executed(code)
+
+    def _executed(self, code: CodeType) -> None:
+        for name in names_in(code):
+            if code.co_filename.startswith("<"):  # text, which a library may have written
+                self._report(self._give_up, f"uses `{name}`")
+            else:
+                self._give_up(f"uses `{name}`")
+
+    def _is_users(self, file: str) -> bool:
+        return file == str(self.file) or not is_installed(file)
+
+    def _path_of(self, given: Any) -> str | None:
+        """Return a file's name. An open file has been recorded when it was opened, and a temporary one is the code's own work."""
+        if not isinstance(given, str | bytes | os.PathLike):
+            return None
+        path = os.fsdecode(given)
+        return None if path == os.devnull or path.startswith(self._temporary) else path
+
+    def _used(self, kind: str, given: Any) -> None:
+        if (path := self._path_of(given)) is not None:
+            self._add(kind, path)
+
+    def _read(self, given: Any) -> None:
+        if (path := self._path_of(given)) is not None:
+            if os.path.exists(path) and not (os.path.isfile(path) or os.path.isdir(path)):  # noqa: PTH110, PTH112, PTH113 (any text)
+                self._give_up(f"reads {path}, which is not a regular file")
+            self._add("content", path)
+
+    def _written(self, given: Any) -> None:
+        if (path := self._path_of(given)) is not None:
+            self._give_up(f"writes {path}")
+
+    # --- functions without events
+
+    def _watch(self, owner: Any, name: str, listener: Callable[..., None]) -> None:
+        """Report the calls of a function or a method until the block ends."""
+        if self._stack is not None and (owner, name) not in self._replaced:
+            self._replaced.add((owner, name))
+            function = getattr(owner, name)
+            watched = _Watched(function, partial(self._report, listener))
+            self._stack.callback(setattr, owner, name, function)
+            setattr(
+                owner, name, (lambda *args, **kwargs: watched(*args, **kwargs)) if isinstance(owner, type) else watched
+            )
+
+    def _watch_python(self) -> None:
+        for name in ("stat", "lstat", "access", "readlink"):
+            self._watch(os, name, self._probed)
+        self._watch(os, "getcwd", self._located)
+        self._watch(type(os.environ), "__getitem__", self._variable)
+        self._watch(type(os.environ), "__iter__", lambda _: self._give_up("lists the environment variables"))
+        self._watch(os, "urandom", self._drawn)
+        self._watch(random, "_urandom", self._drawn)  # the source of `SystemRandom`, and so of NumPy's seeds
+        self._watch(random.Random, "seed", lambda _, a=None, *_more, **_named: self._drawn() if a is None else None)
+        self._watch(random, "seed", partial(self._seeded, random.getstate))
+        self._watch(np.random, "seed", partial(self._seeded, _state_of_numpy))
+        if self._stack is not None:
+            self._stack.callback(setattr, builtins, "__import__", builtins.__import__)
+            builtins.__import__ = partial(self._import, builtins.__import__)
+
+    def _watch_libraries(self) -> None:
+        """Watch the functions in C of those libraries that have been imported by now."""
+        for module, functions in READERS.items():
+            for function in functions if module in sys.modules else ():
+                kind, _, name = function.rpartition(".")
+                owner = getattr(sys.modules[module], kind) if kind else sys.modules[module]
+                self._watch(owner, name, partial(self._read_in_c, int(bool(kind))))
+        if "tensorflow" in sys.modules:
+            from edgetrain.tasks.tensorflow_internals import outside_accesses
+
+            for owner, name, is_access in outside_accesses():
+                self._watch(owner, name, partial(self._of_tensorflow, is_access))
+
+    def _probed(self, path: Any = None, *_more: Any, dir_fd: int | None = None, **_named: Any) -> None:
+        if dir_fd is not None:
+            self._give_up("finds files by a folder's descriptor")
+        if _caller() not in FINDING:
+            self._used("status", path)
+
+    def _located(self) -> None:
+        if _caller() not in FINDING:
+            self._add("current folder")
+
+    def _variable(self, _environment: Any, name: str | bytes) -> None:
+        if isinstance(name, str | bytes) and os.fsdecode(name) not in self._variables:
+            self._add("variable", os.fsdecode(name))
+
+    def _drawn(self, *_: Any) -> None:
+        if _caller().partition(".")[0] not in OF_KERAS:
+            self._give_up("asks the system for a random seed")
+
+    def _seeded(self, state: Callable[[], Any], *seeds: Any, **named: Any) -> None:
+        self._check_generators()
+        self._unseeded.pop(state, None)
+        if [*seeds, *named.values(), None][0] is None:
+            self._give_up(UNSEEDED)
+
+    def _note_generators(self, states: Sequence[Callable[[], Any]]) -> None:
+        self._unseeded = {state: state() for state in states}
+
+    def _check_generators(self) -> None:
+        """Check that the global generators without a seed have not been used."""
+        if any(state() != before for state, before in self._unseeded.items()):
+            self._give_up(UNSEEDED)
+
+    def _read_in_c(self, skipped: int, *arguments: Any, **named: Any) -> None:
+        file, mode, *_ = *arguments[skipped:], None, None
+        is_writing = skipped and named.get("mode", mode) not in (None, "r")
+        (self._written if is_writing else self._read)(named.get("name") or named.get("filename") or file)
+
+    def _of_tensorflow(self, is_access: Callable[..., bool], /, *arguments: Any, **_named: Any) -> None:
+        if is_access(*arguments):
+            self._give_up("reads files or the clock with TensorFlow")
+
+    # --- modules
+
+    def _import(
+        self,
+        load: Callable[..., ModuleType],
+        /,
+        name: str,
+        globals: Mapping[str, Any] | None = None,  # noqa: A002 (the signature of `__import__`)
+        locals: Mapping[str, Any] | None = None,  # noqa: A002
+        fromlist: Sequence[str] | None = (),
+        level: int = 0,
+    ) -> ModuleType:
+        """Import as Python does. Record an import by the user's code, and watch the libraries that an import has added."""
+        caller, before = next(_frames()), len(sys.modules)
+        is_users = self._is_users(caller.f_code.co_filename)
+        package = (globals or {}).get("__package__")
+        if is_new := not level and name not in sys.modules:
+            self._report(self._check_generators)
+        if not is_users or (level and not package):
+            module = load(name, globals, locals, fromlist, level)
+        else:
+            full = resolve_name("." * level + name, package)
+            self._report(self._importing, full, fromlist or ())
+            try:
+                module = load(name, globals, locals, fromlist, level)
+            finally:
+                self._report(self._imported, full, fromlist or ())
+        if len(sys.modules) != before:
+            self._report(self._watch_libraries)
+        if is_new and not self._is_own(module):  # Keras draws numbers while it is imported
+            self._report(lambda: self._note_generators([*self._unseeded]))
+        return module
+
+    def _importing(self, name: str, members: Sequence[str]) -> None:
+        """Record the places where a module is looked for, so that a new file in one of them is noticed."""
+        top = name.partition(".")[0]
+        added = [folder for folder in sys.path if folder not in self._path]
+        now, sys.path[:] = sys.path[:], self._path
+        try:
+            self._add("module", top)
+        finally:
+            sys.path[:] = now
+        for folder in (*added, str(self.file.parent)):
+            self._add("module", top, folder)
+        for part in _with_packages(name, members):
+            if part in sys.modules and part not in self.modules and self._is_own(sys.modules[part]):
+                self._give_up(f"imports {part}, which other code has imported before")
+            elif part not in sys.modules and top not in MODULES:
+                self.modules.add(part)
+
+    def _imported(self, name: str, members: Sequence[str]) -> None:
+        top = name.partition(".")[0]
+        if top in sys.modules and not self._is_own(sys.modules[top]):
+            if top not in MODULES:
+                self._give_up(f"imports {top}")
+            return
+        for part in _with_packages(name, [*members, *getattr(sys.modules.get(name), "__all__", ())]):
+            if folders := [*getattr(sys.modules.get(part.rpartition(".")[0]), "__path__", ())]:
+                self._add("module", part, *folders)
+            if part in sys.modules:
+                self.modules.add(part)
+            if file := getattr(sys.modules.get(part), "__file__", None):
+                if not file.endswith(".py"):
+                    self._give_up(f"imports {part}, which is compiled")
+                self._add("content", file)
+        if name not in sys.modules and not _is_missing(name, str(self.file.parent)):
+            self._give_up(f"fails to import {name}")
+
+    @staticmethod
+    def _is_own(module: ModuleType) -> bool:
+        """Return whether a module is the user's: neither built into Python nor installed."""
+        places = [file] if (file := getattr(module, "__file__", None)) else getattr(module, "__path__", ())
+        return module.__name__ == "__main__" or any(not is_installed(place) for place in places)
+
+
+class _Watched:
+    """A function that reports its calls. Like one in C, it does not become a method in a class."""
+
+    def __init__(self, function: Callable[..., Any], report: Callable[..., None]) -> None:
+        self._function, self._report = function, report
+
+    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
+        self._report(*arguments, **keywords)
+        return self._function(*arguments, **keywords)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._function, name)
+
+
+@cache
+def _listeners() -> list[Callable[[str, tuple[Any, ...]], None]]:
+    """Return the list of the functions that get Python's audit events. A hook cannot be removed, so there is only one."""
+    listeners: list[Callable[[str, tuple[Any, ...]], None]] = []
+
+    def hook(event: str, arguments: tuple[Any, ...]) -> None:
+        for listener in listeners:
+            listener(event, arguments)
+
+    sys.addaudithook(hook)
+    return listeners
+
+
+def _frames() -> Iterator[FrameType]:
+    """Yield the callers of this module, the innermost first."""
+    frame = inspect.currentframe()
+    while frame is not None:
+        if frame.f_globals is not globals():
+            yield frame
+        frame = frame.f_back
+
+
+def _is_silent() -> bool:
+    """Return whether the current call is a part of importing an installed module, or another job of `SILENT`."""
+    for frame in _frames():
+        file = frame.f_code.co_filename
+        if is_installed(file) and SILENT.match(str(frame.f_globals.get("__name__"))):
+            return True
+        if not is_installed(file) and not file.startswith("<"):
+            return False
+    return False
+
+
+def _caller() -> str:
+    """Return the name of the innermost calling module that is not a part of Python."""
+    names = (str(frame.f_globals.get("__name__")) for frame in _frames())
+    return next((name for name in names if name.partition(".")[0] not in sys.stdlib_module_names), "")
+
+
+def _with_packages(name: str, members: Sequence[str]) -> list[str]:
+    parts = name.split(".")
+    return [*(".".join(parts[: end + 1]) for end in range(len(parts))), *(f"{name}.{member}" for member in members)]
+
+
+def _is_missing(name: str, folder: str) -> bool:
+    """Return whether the package of a module is nowhere, unlike one that fails while it is imported."""
+    top = name.partition(".")[0]
+    return all(PathFinder.find_spec(top, place) is None for place in (None, [folder]))
+
+
+def _state_of_numpy() -> object:
+    return [np.asarray(part).tobytes() for part in np.random.get_state()]
+
+
+def _state_of_keras() -> object:
+    """Return those global settings of Keras that `clear_session` leaves as they are."""
+    keras = sys.modules.get("keras")
+    return keras and (keras.config.floatx(), keras.config.epsilon(), keras.config.image_data_format())

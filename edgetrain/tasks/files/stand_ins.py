@@ -1,0 +1,175 @@
+"""Tasks that stand in for those of unchanged files, so that Keras is imported only when a model is needed.
+
+A stand-in has the attributes that the file's task had when it was last executed. Its methods execute the file.
+"""
+
+import inspect
+import sys
+from collections.abc import Callable, Mapping
+from functools import partial
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Final, NoReturn
+
+from edgetrain.tasks.base import DEFAULT, Examples, Task, columns_of
+from edgetrain.tasks.builtin.detection import Detection
+from edgetrain.tasks.calls import OURS, models_of
+from edgetrain.tasks.class_weights import class_weight_of
+from edgetrain.tasks.files.loading import SOURCE_SHA256, task_of_file
+from edgetrain.tasks.files.memory import recall, recorded, remember
+from edgetrain.tasks.files.model_file import ShortTask
+from edgetrain.tasks.files.plain_values import text_of
+from edgetrain.tasks.files.recording import has_keras
+from edgetrain.tasks.kinds import is_stated
+from edgetrain.tasks.phases import shown
+from edgetrain.text.python_sources import digest_of, read_sources
+
+#: The classes that a stand-in can have, by name.
+BASES: Final[Mapping[str, type]] = {kind.__name__: kind for kind in (Task, ShortTask, Detection)}
+#: The attributes that all tasks have, and the methods that a stand-in has.
+ATTRIBUTES: Final = tuple(Task.__annotations__)
+METHODS: Final = ("models", "load")
+#: Attributes of the class that `known_task` has made or found: its file, and for a stand-in the function that executes the file.
+FILE: Final = "_known_from"
+EXECUTE: Final = "_execute"
+TOPIC: Final = "task"
+
+
+def known_task(path: Path, note: Callable[[str], None] | None = None) -> Task:
+    """Return the task of a file as `task_of_file` does, or its stand-in if executing the file would import Keras and give the same again.
+
+    `note` gets the progress of a slow import.
+    """
+    file = path.absolute()
+    description = recall(file, TOPIC)
+    if description is not None and description["sha256"] == digest_of(read_sources(file)):
+        return _stand_in(path, description, note)
+    return _executed(path, note)
+
+
+def name_recalled(path: Path) -> str | None:
+    """Return the name of a file's task, if it is known without executing the file."""
+    description = recall(path.absolute(), TOPIC)
+    return None if description is None else str(description["name"])
+
+
+def real_task(task: Task) -> Task:
+    """Return the task itself, or for a stand-in that of its file, with the changes that have been made to the stand-in."""
+    if not is_stand_in(task):
+        return task
+    real: Task = getattr(task, EXECUTE)()
+    return real.changed(**changes_of(task))
+
+
+def for_users(task: Task) -> Task:
+    """Return the real task, for code that may change it in ways that are not recorded. Its programs are not remembered or recalled."""
+    return task if known_file(task) is None else real_task(task).changed(**{FILE: None})
+
+
+def is_stand_in(task: Task) -> bool:
+    """Return whether the task's file has not been executed for it."""
+    return hasattr(task, EXECUTE)
+
+
+def known_file(task: Task) -> Path | None:
+    """Return the file of a task that comes from `known_task`."""
+    return getattr(task, FILE, None)
+
+
+def changes_of(task: Task) -> dict[str, Any]:
+    """Return the attributes that a task from `known_task` has got since, such as the classes of its data."""
+    classes = type(task).__mro__
+    derived = classes[: next(at for at, kind in enumerate(classes) if FILE in vars(kind))]
+    found = {name: value for kind in reversed(derived) for name, value in vars(kind).items()} | vars(task)
+    return {name: value for name, value in found.items() if not name.startswith(("__", "_abc_"))}
+
+
+def attributes_of(task: Task) -> dict[str, Any]:
+    """Return the attributes by which a task differs from its base. A loss that is not a name is left out, and gets the value None."""
+    base = _base_of(task)
+    names = [
+        name
+        for name in ATTRIBUTES
+        if inspect.getattr_static(task, name) is not inspect.getattr_static(base, name, None)
+    ]
+    found = {name: getattr(task, name) for name in names}
+    if "class_weight" in found:
+        found["class_weight"] = class_weight_of(task)
+    if not isinstance(task.loss, str):
+        origins = {} if is_stated(type(task), "kind") else {"kind": DEFAULT}
+        found |= {"loss": None, "kind": task.kind, "origins": origins | {**task.origins}}
+    further = {"columns": columns_of(task), "shapes": getattr(task, "shapes", None)}
+    return found | {name: value for name, value in further.items() if value is not None}
+
+
+def with_attributes(task: Task, attributes: Mapping[str, Any]) -> Task:
+    """Return a task with the result of `attributes_of`."""
+    return task.changed(**_usable(attributes))
+
+
+def _usable(attributes: Mapping[str, Any]) -> dict[str, Any]:
+    return {**attributes, **({"loss": staticmethod(_own_loss)} if attributes.get("loss", "") is None else {})}
+
+
+def _own_loss(*_: Any) -> NoReturn:
+    raise RuntimeError("a stand-in has no loss: expected the result of real_task")
+
+
+def _executed(path: Path, note: Callable[[str], None] | None) -> Task:
+    file, had_keras = path.absolute(), has_keras()
+    with shown(note, file.stem, is_continued=True), recorded(file if file.is_file() else None):
+        task = task_of_file(path)
+        models = tuple(models_of(task)) if has_keras() and not had_keras and _can_stand_in(task) else None
+    if not task.is_trainer:
+        setattr(type(task), FILE, file)
+    if models is not None:
+        kind = type(task)
+        names = {"name": task.name, "class": kind.__name__, "base": _base_of(task).__name__, "module": kind.__module__}
+        sha256 = vars(sys.modules[kind.__module__])[SOURCE_SHA256]
+        remember(file, TOPIC, {**names, "sha256": sha256, "models": models, "attributes": attributes_of(task)})
+    return task
+
+
+def _base_of(task: Task) -> type:
+    return next(kind for kind in type(task).__mro__ if kind.__module__.startswith(OURS))
+
+
+def _can_stand_in(task: Task) -> bool:
+    """Return whether a task differs from one of `BASES` only in plain attributes, its models and its data."""
+    base = _base_of(task)
+    inherited = (
+        name for name in dir(base) if name not in (*ATTRIBUTES, *METHODS) and not name.startswith(("__", "_abc_"))
+    )
+    return (
+        base in BASES.values()
+        and all(inspect.getattr_static(task, name) is inspect.getattr_static(base, name) for name in inherited)
+        and not any(isinstance(inspect.getattr_static(task, name), property) for name in ATTRIBUTES)
+        and not vars(task).keys() & {*ATTRIBUTES}
+        and text_of(attributes_of(task)) is not None
+    )
+
+
+def _stand_in(path: Path, description: Mapping[str, Any], note: Callable[[str], None] | None) -> Task:
+    file, executed = path.absolute(), list[Task]()
+    module = sys.modules[description["module"]] = ModuleType(description["module"])
+    vars(module).update({"__file__": str(file), SOURCE_SHA256: description["sha256"]})
+
+    def execute() -> Task:
+        executed[:] = executed or [_executed(file, note)]
+        return executed[0]
+
+    def models(task: Task) -> Mapping[str, Callable[[], Any]]:
+        return {name: partial(_model, task, name) for name in description["models"]}
+
+    def load(task: Task) -> Examples:
+        return real_task(task).load()
+
+    own = {"__module__": module.__name__, FILE: file, EXECUTE: staticmethod(execute), "models": models, "load": load}
+    kind: type[Task] = type(
+        description["class"], (BASES[description["base"]],), _usable(description["attributes"]) | own
+    )
+    return kind()
+
+
+def _model(task: Task, name: str) -> Any:
+    return real_task(task).models()[name]()

@@ -1,0 +1,145 @@
+"""Get a task's name and its own data from a file that imports Keras, without importing Keras."""
+
+import ast
+import hashlib
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from importlib.abc import MetaPathFinder
+from pathlib import Path
+from types import ModuleType
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain.errors import EdgetrainError
+from edgetrain.keys import is_id
+from edgetrain.runtime.trainers.calls import seeded
+from edgetrain.tasks.base import Examples, Task
+from edgetrain.tasks.calls import load_examples
+from edgetrain.tasks.files.beside import make_importable
+from edgetrain.tasks.files.memory import recall, remember
+from edgetrain.tasks.files.model_file import KERAS, MODEL, SEED, ShortTask
+from edgetrain.tasks.files.observations import is_installed
+from edgetrain.tasks.files.recording import OF_KERAS
+from edgetrain.tasks.files.stand_ins import changes_of, is_stand_in, known_file, real_task
+from edgetrain.text.python_sources import content_of, read_sources, tree_of
+
+TOPIC: Final = "examples"
+#: In place of a checksum: only the whole file gives the examples.
+NEEDS_KERAS: Final = ""
+
+
+def own_examples(task: Task) -> Examples:
+    """Return a task's own data as `load_examples` does.
+
+    For a stand-in, only the statements of its file that work without Keras are executed. Their examples are used if they have the checksum
+    of those that the whole file gave. A file's `load` gets seeded generators, whether or not a build has seeded them before.
+    """
+    file = known_file(task)
+    if file is None:
+        return load_examples(task)
+    expected, found = recall(file, TOPIC) if is_stand_in(task) else None, None
+    if expected and (examples := _without_keras(task, file)) is not None and (found := _checksum(examples)) == expected:
+        return examples
+    task = real_task(task)
+    with seeded(SEED):
+        if (keras := sys.modules.get("keras")) is not None:
+            keras.utils.set_random_seed(SEED)
+        examples = load_examples(task)
+    checksum = _checksum(examples)
+    remember(file, TOPIC, checksum if expected is None or found == checksum else NEEDS_KERAS)
+    return examples
+
+
+def stated_name(path: Path) -> str | None:
+    """Return the name of the task in a file with a Keras `model`, if its text leaves no doubt: a constant, or else the file's name."""
+    if not path.is_file() or not KERAS.search(source := path.read_bytes()):
+        return None
+    name, is_short = path.stem, False
+    for statement in tree_of(source).body:
+        match statement:
+            case ast.Assign(targets=[ast.Name(id="name")], value=ast.Constant(str(text))):
+                name = text
+            case ast.FunctionDef(name=defined) | ast.Assign(targets=[ast.Name(id=defined)]) if (
+                defined == MODEL and not any(map(_may_name, _in_module(statement)))
+            ):
+                is_short = True
+            case _ if any(map(_may_name, _in_module(statement))):
+                return None
+    return name if is_short and is_id(name) else None
+
+
+def _in_module(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield a statement's nodes, without those that have their own variables."""
+    yield node
+    if isinstance(node, ast.FunctionDef | ast.ClassDef):
+        yield from (inner for inner in ast.walk(node) if isinstance(inner, ast.Global))
+    else:
+        for child in ast.iter_child_nodes(node):
+            yield from _in_module(child)
+
+
+def _may_name(node: ast.AST) -> bool:
+    """Return whether a node may set the variable `name`, or define a task's class."""
+    match node:
+        case ast.Name(id="name", ctx=ast.Store()) | ast.Name(id="globals" | "vars" | "locals" | "exec") | ast.Global():
+            return True
+        case ast.alias(name=name, asname=other):
+            return (other or name) in ("name", "*")
+        case ast.ClassDef(bases=bases):
+            return not all(ast.unparse(base).startswith(("keras.", "tf.", "layers.")) for base in bases)
+    return False
+
+
+def _checksum(examples: Examples) -> str:
+    total = hashlib.sha256()
+    for array in map(np.asarray, (part for part in vars(examples).values() if part is not None)):
+        total.update(f"{array.dtype} {array.shape}".encode())
+        total.update(np.ascontiguousarray(array).data)
+    return total.hexdigest()
+
+
+def _without_keras(task: Task, file: Path) -> Examples | None:
+    """Return the examples that the rest of the file gives, or None if it fails. The whole file then shows whether that is an error."""
+    sources, name = read_sources(file), type(task).__module__
+    make_importable(file.parent, sources.keys() - {""})
+    variables: dict[str, Any] = {"__name__": name, "__file__": str(file)}
+    statements = tree_of(content_of(sources[""])).body
+    futures = [one for one in statements if isinstance(one, ast.ImportFrom) and one.module == "__future__"]
+    with _keras_refused():
+        with seeded(SEED):
+            for statement in statements:
+                with suppress(_KerasNeeded, Exception):
+                    code = compile(ast.Module([*futures, statement], []), str(file), "exec", dont_inherit=True)
+                    exec(code, variables)  # noqa: S102 (the user's own file)
+        with suppress(_KerasNeeded, EdgetrainError, KeyError), seeded(SEED):
+            if isinstance(task, ShortTask):
+                return load_examples(task.changed(load=ShortTask.load, _load=staticmethod(variables["load"])))
+            return load_examples(variables[type(task).__name__]().changed(**changes_of(task)))
+    return None
+
+
+class _KerasNeeded(BaseException):
+    """Ends a statement that imports Keras. The user's code does not catch it."""
+
+
+class _Refusing(MetaPathFinder):
+    def find_spec(self, name: str, _path: Sequence[str] | None, _target: ModuleType | None = None, /) -> None:
+        """Refuse Keras, and leave other modules to the other finders."""
+        if name in OF_KERAS:
+            raise _KerasNeeded
+
+
+@contextmanager
+def _keras_refused() -> Iterator[None]:
+    """Refuse to import Keras during the block, and drop the user's modules that were imported without it."""
+    before = {*sys.modules}
+    sys.meta_path.insert(0, finder := _Refusing())
+    try:
+        yield
+    finally:
+        sys.meta_path.remove(finder)
+        for name in sys.modules.keys() - before:
+            if (file := getattr(sys.modules[name], "__file__", None)) and not is_installed(file):
+                del sys.modules[name]

@@ -1,0 +1,103 @@
+"""The progress of a slow build."""
+
+import os
+import pty
+import sys
+import termios
+import threading
+
+import pytest
+
+from edgetrain.cli import console
+from edgetrain.sdk.reporter import Bars, Notes
+from edgetrain.tasks import phases
+from edgetrain.tasks.phases import BUILDING, CHECKING, CLEAR, CONVERTING, IMPORTING, Display, phase, shown
+from edgetrain.tasks.silence import quiet
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """Return a list with the time, which passes only if a test says so."""
+    now = [0.0]
+    monkeypatch.setattr(phases, "monotonic", lambda: now[0])
+    monkeypatch.setattr(phases, "QUIET_SECONDS", 5.0)
+    monkeypatch.setattr(phases, "_CURRENT", type(phases._CURRENT)())
+    return now
+
+
+def test_a_short_build_shows_nothing(clock):
+    notes = []
+    with shown(notes.append, "net"):
+        for name in phases.PHASES:
+            clock[0] += 0.9
+            phase(name)
+    assert notes == []
+
+
+def test_a_log_gets_each_phase_and_a_line_now_and_then(clock):
+    notes = []
+    display = Display(notes.append, "net")
+    for clock[0], display.phase in ((6, None), (7, CONVERTING), (26, CONVERTING), (27, CONVERTING), (28, CHECKING)):
+        display.tick()
+    assert notes == [
+        "Building net: 7 s, phase 3 of 5, converting it",
+        "Building net: 27 s, phase 3 of 5, converting it",
+        "Building net: 28 s, phase 4 of 5, checking it against Keras",
+    ]
+
+
+def test_the_time_of_executing_the_file_counts_for_one_build(clock):
+    notes = []
+    with shown(notes.append, "net", is_continued=True):
+        phase(IMPORTING)
+        clock[0] = 4
+        phase(BUILDING)
+    for _ in range(2):
+        clock[0] += 100
+        with shown(notes.append, "net"):
+            phase(BUILDING)
+            with phases._CURRENT.display._lock:
+                clock[0] += 2
+                phase(CONVERTING)
+    assert notes == ["Building net: 6 s, phase 3 of 5, converting it"]
+
+
+def test_a_long_phase_is_shown_while_standard_error_is_held_back(clock, capfd):
+    seen = threading.Event()
+
+    def note(text):
+        os.write(2, f"{text}\n".encode())
+        seen.set()
+
+    with shown(note, "net"), quiet():
+        phase(IMPORTING)
+        os.write(2, b"chatter\n")
+        clock[0] = 6
+        assert seen.wait(120)
+    assert capfd.readouterr() == ("", "Building net: 6 s, phase 1 of 5, importing TensorFlow\n")
+
+
+@pytest.mark.parametrize("note", [console.note, Notes(console.note).note, Bars().note])
+def test_a_terminal_gets_one_line_that_fits_and_is_removed(clock, monkeypatch, note):
+    reader, terminal = pty.openpty()
+    termios.tcsetwinsize(terminal, (24, 32))
+    before = os.dup(2)
+    os.dup2(terminal, 2)
+    try:
+        with os.fdopen(terminal, "w") as stream, monkeypatch.context() as patch:
+            patch.setattr(sys, "stderr", stream)
+            patch.setenv("TERM", "xterm")
+            display = Display(note, "net")
+            display.phase = CONVERTING
+            with quiet():
+                for clock[0] in (6, 6.1, 7):
+                    display.tick()
+            display.note("done")
+        written = b""
+        while not written.endswith(b"\n"):
+            written += os.read(reader, 1000)
+    finally:
+        os.dup2(before, 2)
+        os.close(before)
+        os.close(reader)
+    assert written.decode().split(CLEAR) == ["", *(f"Building net: {at} s, phase 3 of 5" for at in (6, 7)), "done\r\n"]
