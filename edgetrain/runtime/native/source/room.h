@@ -19,9 +19,9 @@ static inline void *take(Room *room, int64_t bytes) {
     const uintptr_t at = room->base + room->used, usable = (uintptr_t)bytes + 4 * SPARE, size = (usable + GUARD + 63) / 64 * 64;
     room->used += size;
 #ifdef __SANITIZE_ADDRESS__
-    if (room->base) {
-        ASAN_POISON_MEMORY_REGION((void *)at, size);
+    if (room->base) { /* another thread may be using the array, so it is never poisoned */
         ASAN_UNPOISON_MEMORY_REGION((void *)at, usable);
+        ASAN_POISON_MEMORY_REGION((void *)(at + usable), size - usable);
     }
 #endif
     return (void *)at;
