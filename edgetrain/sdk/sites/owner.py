@@ -21,11 +21,8 @@ from edgetrain.sdk.sites.new_policy import write_first_policy
 from edgetrain.sdk.sites.pinning import set_peer
 from edgetrain.site import membership
 from edgetrain.site.policy_file import POLICY_FILE, check_current, read_invitation, read_policy
-<<<<<<< HEAD
 from edgetrain.support.cores import check_cores
-=======
 from edgetrain.support.whole_files import replace_file
->>>>>>> 7b58e352 (Run an unchanged task file without TensorFlow, and show the phases of a slow build)
 from edgetrain.text.paths import from_home
 
 
