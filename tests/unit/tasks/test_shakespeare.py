@@ -12,7 +12,9 @@ from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks.builtin.plays import lines_of_role
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS, LENGTH, Shakespeare, examples_of
 from edgetrain.tasks.compiler.building import load_or_build
-from edgetrain.tasks.compiler.variables import weight_specs
+from edgetrain.tasks.compiler.planning import plan_of
+from edgetrain.tasks.compiler.specs import task_spec
+from edgetrain.tasks.compiler.variables import program_variables, weight_specs
 
 ROOT = Path(__file__).parents[3]
 #: Weights of LEAF's network: 80 characters embedded in 8 numbers, two LSTMs with 256 units and four gates, 80 classes.
@@ -38,6 +40,10 @@ def test_leafs_network():
     model = Shakespeare().models()["lstm"]()
     assert {spec.name: spec.shape for spec in weight_specs(model)} == LEAF
     assert model.count_params() == 817_872
+    spec = task_spec(Shakespeare(), "lstm", weight_specs(model), None)
+    assert [step.cell.kind for step in plan_of(model, spec, [*program_variables(model).values()]) if step.cell] == [
+        "lstm"
+    ] * 2
 
 
 def test_an_example_is_the_text_before_its_character():
