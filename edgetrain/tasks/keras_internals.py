@@ -1,14 +1,19 @@
 """The only module that uses private names of Keras. Importing it imports TensorFlow."""
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from functools import partial
 from typing import Any, Final
+from unittest.mock import patch
 
 from edgetrain.support.installation import OF_TASKS, check_versions
 
 check_versions(OF_TASKS)  # another version may lack the following names
 
+from keras.src import backend
 from keras.src.backend.common.masking import get_keras_mask as get_keras_mask
 from keras.src.backend.common.masking import set_keras_mask as set_keras_mask
+from keras.src.backend.common.stateless_scope import get_stateless_scope as get_stateless_scope
 from keras.src.models import functional
 from keras.src.models.functional import Functional as Functional
 from keras.src.models.functional import unpack_singleton as unpack_singleton
@@ -16,6 +21,8 @@ from keras.src.models.functional import unpack_singleton as unpack_singleton
 Tensor = Any
 #: Whether `layer(x, training=False)` in a functional model holds when the model trains. Before Keras 3.16, the model's mode replaced it.
 KEEPS_MODES: Final = not hasattr(functional, "operation_fn")
+#: The function that runs a cell over sequences.
+RNN: Final = backend.rnn
 #: Private settings of `MultiHeadAttention` over a series, with their defaults.
 USUAL_ATTENTION: Final = {
     "_use_gate": False,
@@ -33,6 +40,12 @@ def layers_within(model: Any) -> list[Any]:
 def is_keras_layer(kind: Any) -> bool:
     """Return whether a class has the `call` of one of Keras's own layers."""
     return bool(kind.call.__module__.startswith("keras.src.layers."))
+
+
+def package_of(layer: Any) -> str | None:
+    """Return the package of Keras's layers that has a layer's class, such as `pooling`; None for other classes."""
+    module = type(layer).__module__
+    return module.split(".")[3] if module.startswith("keras.src.layers.") else None
 
 
 def declared_inputs(model: Any) -> Any:
@@ -53,6 +66,11 @@ def graph_of(sequential: Any) -> Any:
 def run_graph(model: Any, inputs: Sequence[Tensor], replacement: Callable[[Any], Callable[..., Any]]) -> Any:
     """Run a functional model, calling `replacement(operation)` in place of each layer and operation."""
     return model._run_through_graph(inputs, operation_fn=replacement)
+
+
+def replaced_rnn(replacement: Callable[..., Any]) -> AbstractContextManager[Any]:
+    """Make recurrent layers call `replacement` with Keras's function `rnn` and its arguments, in place of that function."""
+    return patch.object(backend, "rnn", partial(replacement, RNN))
 
 
 def source_of(tensor: Tensor) -> tuple[Any, Any]:

@@ -147,7 +147,10 @@ def _ends_in_shares(model: Any) -> list[str]:
 def last_operators(model: Any) -> list[str]:
     """Return TensorFlow's names of the last operators that change numbers: one, or one for each output."""
     last, call = source_of(model.outputs[0])
-    if len(model.outputs) == 1 and type(last) in ENDS:
+    if type(last) is layers.TimeDistributed:  # Keras would trace each step
+        last = last.layer if type(last.layer) is layers.Dense else last
+    # The trace of a whole model also makes the weights of layers that only a call builds, such as those in some cells.
+    if len(model.outputs) == 1 and type(last) in ENDS and all(layer.built for layer in layers_within(model)):
         kinds = _last_operators_of(last, call.input_tensors)
         if "Placeholder" not in kinds:
             return kinds

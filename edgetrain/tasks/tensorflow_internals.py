@@ -11,6 +11,7 @@ from edgetrain.support.installation import OF_TASKS, check_versions
 check_versions(OF_TASKS)  # another version may lack the following names
 
 import tensorflow as tf
+from tensorflow.compiler.tf2xla.ops.gen_xla_ops import xla_dynamic_update_slice
 from tensorflow.core.protobuf.saved_model_pb2 import SavedModel
 from tensorflow.lite.python import conversion_metadata_schema_py_generated as schema
 from tensorflow.lite.python import interpreter
@@ -19,9 +20,10 @@ from tensorflow.lite.python.convert_phase import ConverterError
 from tensorflow.lite.python.util import get_model_hash, populate_conversion_metadata
 from tensorflow.lite.tools import flatbuffer_utils
 from tensorflow.python import pywrap_tfe
+from tensorflow.python.eager.record import could_possibly_record
 from tensorflow.python.framework import op_def_library
 from tensorflow.python.framework.convert_to_constants import convert_variables_to_constants_v2
-from tensorflow.python.framework.func_graph import func_graph_from_py_func
+from tensorflow.python.framework.func_graph import FuncGraph, func_graph_from_py_func
 from tensorflow.python.lib.io import _pywrap_file_io
 from tensorflow.python.ops import gen_random_ops, gen_stateless_random_ops, gen_stateless_random_ops_v2
 from tensorflow.python.training import py_checkpoint_reader
@@ -30,6 +32,7 @@ from tensorflow.python.util import tf_stack
 __all__ = [
     "RANDOM_MODULES",
     "ConverterError",
+    "FuncGraph",
     "SavedModel",
     "add_operation",
     "as_converter_writes",
@@ -74,6 +77,16 @@ def add_operation(
     """Add an operator to the current graph. `create_op` does the same, but spends a quarter of its time on inspecting its arguments."""
     graph = tf.compat.v1.get_default_graph()
     return graph._create_op_internal(kind, list(inputs), dtypes, name=name, attrs=attributes)
+
+
+def dynamic_update_slice(whole: Any, part: Any, corner: Any) -> Any:
+    """Return `whole` with `part` in place of its numbers from `corner` on. LiteRT has the same operator."""
+    return xla_dynamic_update_slice(whole, part, corner)
+
+
+def is_taping() -> bool:
+    """Return whether a `GradientTape` records operators."""
+    return bool(could_possibly_record())
 
 
 def as_converter_writes(program: bytes) -> bytes:

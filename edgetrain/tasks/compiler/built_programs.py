@@ -62,6 +62,7 @@ SOURCES: Final = (
     "tasks/compiler/freezing.py",
     "tasks/compiler/half_precision.py",
     "tasks/keras_internals.py",
+    "tasks/compiler/keras_loops.py",
     "tasks/kinds.py",
     "tasks/letters.safetensors",
     "tasks/compiler/losses.py",

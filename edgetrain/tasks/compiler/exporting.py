@@ -12,8 +12,12 @@ from edgetrain.runtime import signatures
 from edgetrain.runtime.metrics.task_metrics import is_single_logit
 from edgetrain.tasks.compiler.converting import Signature, program_of, stored_program_of
 from edgetrain.tasks.compiler.differentiating.learning import mean_of
+from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
+from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent
 from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
+from edgetrain.tasks.compiler.differentiating.settings import for_programs
+from edgetrain.tasks.compiler.differentiating.tracing import Traced
 from edgetrain.tasks.compiler.half_precision import halved
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.lowering.network import Network
@@ -207,7 +211,13 @@ def _features(front: Any, spec: TaskSpec) -> Signature:
         answer, _ = front.stateless_call([*map(tf.constant, trained)], [*map(tf.constant, others)], x, training=False)
         return {signatures.FEATURES: answer}
 
-    return Signature(features, signatures.features_inputs(spec, spec.program_batch))
+    def looped(x: Tensor) -> dict[str, Tensor]:
+        with for_programs(front):
+            traced = Traced.of(lambda example: [*features(example).values()], arguments)
+        return {signatures.FEATURES: traced.repeated([x], with_loops({}))[0]}
+
+    arguments = signatures.features_inputs(spec, spec.program_batch)
+    return Signature(looped if is_recurrent(front) else features, arguments)
 
 
 def _measure(model: Any, spec: TaskSpec) -> Signature:

@@ -1,7 +1,7 @@
 """Build a task's Keras model, and derive from it what a conversion needs. Importing this module imports TensorFlow."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -11,6 +11,7 @@ from edgetrain.tasks.calls import built_model
 from edgetrain.tasks.compiler import exporting, frozen_prefix, variables
 from edgetrain.tasks.compiler.examples import is_masked
 from edgetrain.tasks.compiler.frozen_prefix import Halves
+from edgetrain.tasks.compiler.keras_loops import KerasLoops
 from edgetrain.tasks.compiler.reference import Reference
 from edgetrain.tasks.compiler.specs import INITIAL_SEED, task_spec
 from edgetrain.tasks.models import last_operators, restore_endings
@@ -44,7 +45,9 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
         TaskInvalid, LayerNotSupported: see `edgetrain.tasks.compiler.building.build_program`.
     """
     built = exporting.seeded(lambda: built_model(task, name), INITIAL_SEED)
-    try:
+    with ExitStack() as stack:
+        stack.callback(restore_endings, built.ready)
+        stack.enter_context(KerasLoops(built.ready).traced())
         spec, halves = program_spec(built.task, name, built.ready)
         exporting.check_answer(built.ready, spec)
         compiled, remarks = getattr(built.task, "compiled_loss", None), []
@@ -64,8 +67,6 @@ def prepared(task: Task, name: str) -> Iterator[Prepared]:
             for method in reference.overridden("test_step", "compute_metrics")
         ]
         yield Prepared(built.task, built.ready, spec, halves, reference, tuple(remarks))
-    finally:
-        restore_endings(built.ready)
 
 
 def program_spec(task: Task, name: str, model: Any) -> tuple[TaskSpec, Halves | None]:

@@ -4,7 +4,7 @@ Importing this module imports TensorFlow.
 """
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Final
 from unittest.mock import patch
@@ -18,6 +18,7 @@ from keras import tree
 from edgetrain.contracts import TaskSpec
 from edgetrain.tasks.compiled.losses import CompiledLoss
 from edgetrain.tasks.compiler.differentiating.noise import constant_noise
+from edgetrain.tasks.compiler.keras_loops import KerasLoops
 from edgetrain.tasks.compiler.losses import KerasLoss, keras_loss_of
 from edgetrain.tasks.compiler.variables import program_variables
 from edgetrain.tasks.keras_internals import (
@@ -61,6 +62,7 @@ class Reference:
         self.ready, self.model, self.compiled = ready, given if original is None else original, compiled
         self.is_copied = original is not None
         self.loss: KerasLoss = keras_loss_of(ready, spec)
+        self._loops = KerasLoops(self.model)
         self._steps = spec.steps if spec.weighted else ()
         theirs = {id(ours): own for ours, own in zip(given.weights, self.model.weights, strict=True)}
         self._variables = {name: theirs[id(variable)] for name, variable in program_variables(ready).items()}
@@ -71,7 +73,7 @@ class Reference:
 
     def predict(self, x: Array, *, training: bool = False) -> Array:
         """Return the model's output, as one row of numbers if it has several."""
-        with self._compiled():
+        with self._compiled(has_own_loops=training or self.is_copied):
             parts = parts_of(self.model, x)
             return np.asarray(
                 _joined(self.model(parts, training=True) if training else self.model.predict_on_batch(parts))
@@ -104,8 +106,11 @@ class Reference:
             return Step(loss, answers, falls)
 
     @contextmanager
-    def _compiled(self) -> Iterator[list[tuple[float, Array]]]:
-        """Compile the model for one eager step, yield the list that receives its losses and outputs, and undo everything afterwards."""
+    def _compiled(self, *, has_own_loops: bool = True) -> Iterator[list[tuple[float, Array]]]:
+        """Compile the model for one eager step, yield the list that receives its losses and outputs, and undo everything afterwards.
+
+        Without `has_own_loops`, recurrent layers use the traces that they have for the whole build.
+        """
         model, losses = self.model, list[tuple[float, Array]]()
         attributes = [(vars(one), dict(vars(one))) for one in layers_within(model) if isinstance(one, keras.Model)]
         values = [(variable, variable.numpy()) for variable in (*model.variables, *model.metrics_variables)]
@@ -122,7 +127,9 @@ class Reference:
             vars(model)["train_step"] = lambda data: type(model).train_step(
                 model, tuple(part for part in data if part is not None)
             )
-            with with_endings(self.ready), constant_noise(), patch.object(tf.nn, "convolution", safe_convolution):
+            convolution = patch.object(tf.nn, "convolution", safe_convolution)
+            loops = self._loops.traced() if has_own_loops else nullcontext()
+            with with_endings(self.ready), constant_noise(), convolution, loops:
                 yield losses
         finally:
             for now, before in attributes:

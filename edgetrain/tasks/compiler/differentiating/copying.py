@@ -1,6 +1,6 @@
 """Copy TensorFlow's operators from one graph into another, and replace some of them."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from typing import Any
 
 import tensorflow as tf
@@ -9,36 +9,40 @@ from edgetrain.tasks.tensorflow_internals import add_operation
 
 Tensor = Any
 Operation = Any
-#: Computes an operator's outputs from its inputs, which are tensors of the new graph.
+#: Computes an operator's outputs from its inputs, which are tensors of the new graph. An output that nothing uses may be None.
 Replacement = Callable[[Operation, Sequence[Tensor]], Sequence[Tensor]]
 
 
 def copied(
-    outputs: Sequence[Tensor], arguments: Mapping[str, Tensor], replacements: Mapping[str, Replacement]
+    outputs: Sequence[Tensor],
+    arguments: Mapping[str, Tensor],
+    replacements: Mapping[str, Replacement],
+    known: Mapping[str, Tensor] | None = None,
 ) -> list[Tensor]:
     """Compute `outputs`, tensors of another graph, in the current one.
 
     `arguments` has a tensor for each placeholder, by name. `replacements` has a function for each type of operator that is not copied
-    unchanged.
+    unchanged. `known` has the tensors that are computed already, by name.
     """
-    made: dict[str, Tensor] = {}
-    for operation in operations_for(outputs):
+    made = dict(known or {})
+    for operation in operations_for(outputs, made):
         inputs = [made[tensor.name] for tensor in operation.inputs]
         results = _result_of(operation, inputs, arguments, replacements)
         for old, new in zip(operation.outputs, results, strict=True):
-            new.set_shape(old.shape)
-            made[old.name] = new
+            if new is not None:
+                new.set_shape(old.shape)
+                made[old.name] = new
     return [made[output.name] for output in outputs]
 
 
-def operations_for(outputs: Sequence[Tensor]) -> list[Operation]:
-    """Return the operators that compute these tensors, each after those that it needs."""
-    needed, left = set[str](), [output.op for output in outputs]
+def operations_for(outputs: Sequence[Tensor], known: Container[str] = ()) -> list[Operation]:
+    """Return the operators that compute these tensors from those named in `known`, each after those that it needs."""
+    needed, left = set[str](), [output.op for output in outputs if output.name not in known]
     while left:
         operation = left.pop()
         if operation.name not in needed:
             needed.add(operation.name)
-            left += [tensor.op for tensor in operation.inputs]
+            left += [tensor.op for tensor in operation.inputs if tensor.name not in known]
     return [operation for operation in outputs[0].graph.get_operations() if operation.name in needed]
 
 

@@ -22,6 +22,7 @@ from edgetrain.tasks.compiler.differentiating import (
 from edgetrain.tasks.compiler.differentiating.added_losses import filled
 from edgetrain.tasks.compiler.differentiating.copying import Replacement, Tensor
 from edgetrain.tasks.compiler.differentiating.learning import loss_and_derivative
+from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.noise import Noise, numbers_for
 from edgetrain.tasks.compiler.differentiating.normalizing import Normalizing
 from edgetrain.tasks.compiler.differentiating.refusals import check_operators
@@ -31,18 +32,20 @@ from edgetrain.tasks.compiler.losses import keras_loss_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights
 from edgetrain.tasks.keras_internals import get_keras_mask
 
-REPLACEMENTS: Final[Mapping[str, Replacement]] = {
-    **elementwise.REPLACEMENTS,
-    **products.REPLACEMENTS,
-    **pooling.REPLACEMENTS,
-    **slices.REPLACEMENTS,
-    **resizing.REPLACEMENTS,
-    **sums.REPLACEMENTS,
-    **warping.REPLACEMENTS,
-    **colours.REPLACEMENTS,
-    **counting.REPLACEMENTS,
-    **Normalizing().replacements,
-}
+REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
+    {
+        **elementwise.REPLACEMENTS,
+        **products.REPLACEMENTS,
+        **pooling.REPLACEMENTS,
+        **slices.REPLACEMENTS,
+        **resizing.REPLACEMENTS,
+        **sums.REPLACEMENTS,
+        **warping.REPLACEMENTS,
+        **colours.REPLACEMENTS,
+        **counting.REPLACEMENTS,
+        **Normalizing().replacements,
+    }
+)
 
 
 class Differentiated:

@@ -1,105 +1,131 @@
-"""LSTM layers, unrolled step by step with as few operators as possible.
+"""Trace Keras's recurrent layers as scans: their cells are called once, whatever the length of the sequences."""
 
-S. Hochreiter, J. Schmidhuber: "Long Short-Term Memory" (1997), with the forget gate of F. A. Gers et al. (2000), as in Keras. Work that the
-steps share is done once for all of them: the products with the inputs before the first step; and after the last one, the terms of the
-gradients that depend only on a step's own numbers, and the gradient of the recurrent weights.
-"""
-
-from collections.abc import Callable
-from typing import Any, Final
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
 
 import tensorflow as tf
-from keras import activations, layers
+from keras import layers, tree
 
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
-from edgetrain.tasks.compiler.lowering.ops import concat
+from edgetrain.tasks.compiler.differentiating.noise import numbers_for
+from edgetrain.tasks.compiler.differentiating.refusals import calls_function
+from edgetrain.tasks.compiler.differentiating.scans import Step, Tensors, scan
+from edgetrain.tasks.keras_internals import get_stateless_scope, layers_within, replaced_rnn
+from edgetrain.tasks.tensorflow_internals import is_taping
 
-#: Gates of a unit, in Keras's order: input, forget, candidate, output.
-GATES: Final = 4
+#: A cell: its input and its states give its output and its new states.
+Cell = Callable[[Any, Any], tuple[Any, Any]]
+#: The last output, the outputs of all steps, and the last states.
+Results = tuple[Any, Any, Any]
 
 
-def is_usual(layer: Any) -> bool:
-    """Return whether a layer is an LSTM with Keras's default settings, which `written_out` supports."""
+def is_recurrent(model: Any) -> bool:
+    """Return whether a model has a recurrent layer."""
+    return any(isinstance(layer, layers.RNN) for layer in layers_within(model))
+
+
+def scanning(layer: Any) -> Callable[..., Results]:
+    """Return a replacement of a recurrent layer's `inner_loop`. The layer is unrolled if it says so, or if no scan can do its work."""
+    inner_loop, is_unrolled = layer.inner_loop, layer.unroll
+
+    def rnn(kerass: Callable[..., Results], cell: Cell, inputs: Any, states: Any, **settings: Any) -> Results:
+        mask = settings.pop("mask", None)
+        if settings.pop("go_backwards", False):  # unrolled, Keras would mask the wrong steps
+            inputs, mask = tree.map_structure(lambda one: None if one is None else tf.reverse(one, [1]), (inputs, mask))
+        scanned = None if is_unrolled or is_taping() else _scanned(layer, cell, inputs, states, mask, settings)
+        return scanned or kerass(cell, inputs, states, mask=mask, **settings)
+
+    def replacement(*args: Any, **kwargs: Any) -> Results:
+        with replaced_rnn(rnn):
+            results: Results = inner_loop(*args, **kwargs)
+        return results
+
+    return replacement
+
+
+def _scanned(layer: Any, cell: Cell, inputs: Any, states: Any, mask: Tensor | None, settings: Any) -> Results | None:
+    """Return the results of Keras's `rnn`, or None if a scan cannot compute them."""
+    if tree.is_nested(inputs) or not _are_plain([inputs, *tree.flatten(states)]):
+        return None
+    first, sequences = tree.flatten(states), [_swapped(inputs)]
+
+    def called(before: Tensors, rows: Tensors) -> tuple[Tensors, Tensors]:
+        output, after = cell(rows[0], tuple(tree.pack_sequence_as(states, before)))
+        return tree.flatten(after), [output]
+
+    step = _pure_step(layer, called, first, sequences)
+    if step is None:
+        return None
+    count, (output,) = len(first), step.outputs
+    if mask is not None:
+        is_zeroed = settings["zero_output_for_mask"]
+        first = first if is_zeroed else [*first, tf.zeros(output.shape)]
+        sequences.append(_swapped(tf.cast(tf.cast(mask, tf.bool), tf.float32)))
+        step = Step.of(partial(_masked, called, count), first, sequences)
+    last, (outputs,), _ = scan(step, first, sequences)
+    same = [final for final, new in zip(last, step.new_states, strict=True) if new is step.outputs[0]]
+    last_output = same[0] if same else outputs[-1]
+    every = _swapped(outputs) if settings["return_all_outputs"] else last_output[:, tf.newaxis]
+    return last_output, every, tree.pack_sequence_as(states, last[:count])
+
+
+def _masked(
+    called: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], count: int, before: Tensors, rows: Tensors
+) -> tuple[Tensors, Tensors]:
+    """Skip the examples whose last row is 0. Their output is the state after the cell's `count` own ones, or else zeros."""
+    after, (output,) = called(before[:count], rows)
+    is_kept = rows[-1] > 0
+
+    def chosen(new: Tensor, old: Tensor) -> Tensor:
+        return tf.where(tf.reshape(is_kept, [*is_kept.shape, *[1] * (new.shape.rank - is_kept.shape.rank)]), new, old)
+
+    states = [*map(chosen, [*after, output], before)]
+    return states, states[count:] or [chosen(output, tf.zeros_like(output))]
+
+
+def _pure_step(
+    layer: Any, called: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], states: Tensors, sequences: Tensors
+) -> Step | None:
+    """Trace a cell's step. If it does more than compute new states of the same shapes and an output, undo that, and return None."""
+    scope = get_stateless_scope()
+    stores = [scope.state_mapping, *(vars(one) for one in layers_within(layer))]
+    before, losses = [dict(store) for store in stores], len(scope.losses)
+    try:
+        step = Step.of(called, states, sequences)
+    except (TypeError, ValueError):  # such as several outputs; unrolling raises what is an error there, too
+        step = None
+    changed = [
+        new for store, old in zip(stores, before, strict=True) for key, new in store.items() if new is not old.get(key)
+    ]
+    if (
+        step is not None
+        and len(scope.losses) == losses
+        and not any(map(tf.is_tensor, tree.flatten(changed)))
+        and _fits(step)
+    ):
+        return step
+    del scope.losses[losses:]
+    for store, old in zip(stores, before, strict=True):
+        store.clear()
+        store.update(old)
+    return None
+
+
+def _fits(step: Step) -> bool:
+    """Return whether a loop can repeat a step's operators."""
     return (
-        type(layer) is layers.LSTM
-        and layer.activation is activations.tanh
-        and layer.recurrent_activation is activations.sigmoid
-        and layer.use_bias
-        and not (layer.dropout or layer.recurrent_dropout or layer.stateful or layer.return_state)
+        _are_plain([*step.new_states, *step.outputs])
+        and [state.shape for state in step.new_states] == [state.shape for state in step.states]
+        and not numbers_for(step.operations)
+        and not any(operation.op_def.is_stateful or calls_function(operation) for operation in step.operations)
     )
 
 
-def written_out(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
-    """Return a function that calls an LSTM. With a mask or an initial state it uses `call`."""
-
-    def called(sequences: Tensor, initial_state: Any = None, mask: Tensor | None = None, **settings: Any) -> Tensor:
-        if mask is not None or initial_state is not None:
-            return call(sequences, initial_state=initial_state, mask=mask, **settings)
-        batch, steps, inputs = sequences.shape
-        ordered = tf.reverse(sequences, [1]) if layer.go_backwards else sequences
-        rows = tf.reshape(tf.transpose(ordered, [1, 0, 2]), [steps * batch, inputs])
-        kernel, recurrent, bias = (
-            tf.convert_to_tensor(getattr(layer.cell, name)) for name in ("kernel", "recurrent_kernel", "bias")
-        )
-        sums = tf.reshape(tf.matmul(rows, kernel) + bias, [steps, batch, GATES * layer.units])
-        answers = _steps(sums, recurrent)
-        return tf.transpose(answers, [1, 0, 2]) if layer.return_sequences else answers[-1]
-
-    return called
+def _are_plain(tensors: Sequence[Tensor]) -> bool:
+    return all(tensor.dtype == tf.float32 and tensor.shape.is_fully_defined() for tensor in tensors)
 
 
-@tf.custom_gradient  # type: ignore[untyped-decorator]
-def _steps(sums: Tensor, recurrent: Tensor) -> tuple[Tensor, Callable[[Tensor], tuple[Tensor, Tensor]]]:
-    """Return the units' outputs [steps, batch, units], given the inputs' contributions to the gates [steps, batch, 4 * units]."""
-    steps, batch, _ = sums.shape
-    units = recurrent.shape[0]
-    weights = tf.reshape(recurrent, [1, units, GATES * units])
-    shares, candidates, cells, bounded, answers = (list[Tensor]() for _ in range(5))
-    for step in range(steps):
-        total = tf.slice(sums, [step, 0, 0], [1, batch, GATES * units])
-        if step:
-            total = total + tf.raw_ops.BatchMatMulV2(x=answers[-1], y=weights)
-        shares.append(tf.sigmoid(total))
-        let_in, kept, _, let_out = tf.split(shares[-1], GATES, -1)
-        candidates.append(tf.tanh(tf.slice(total, [0, 0, 2 * units], [1, batch, units])))
-        new = let_in * candidates[-1]
-        cells.append(kept * cells[-1] + new if step else new)
-        bounded.append(tf.tanh(cells[-1]))
-        answers.append(let_out * bounded[-1])
-
-    def gradient(upstream: Tensor) -> tuple[Tensor, Tensor]:
-        let_in, kept, _, let_out = tf.split(concat(shares, 0), GATES, -1)
-        candidate, end = concat(candidates, 0), concat(bounded, 0)
-        before = tf.concat([tf.zeros([1, batch, units]), concat(cells[:-1], 0)], 0) if steps > 1 else tf.zeros_like(end)
-        # Derivatives of the cell and of the output with respect to the gates' sums, and of the output with respect to the cell.
-        by_sums = tf.concat(
-            [
-                candidate * let_in * (1.0 - let_in),
-                before * kept * (1.0 - kept),
-                let_in * (1.0 - candidate * candidate),
-                end * let_out * (1.0 - let_out),
-            ],
-            -1,
-        )
-        by_cell = let_out * (1.0 - end * end)
-        by_step, of_cell = list[Tensor](), None
-        for step in reversed(range(steps)):
-            of_answer = _at(upstream, step)
-            if by_step:
-                of_answer = of_answer + tf.raw_ops.BatchMatMulV2(x=by_step[-1], y=weights, adj_y=True)
-            through = of_answer * _at(by_cell, step)
-            of_cell = through if of_cell is None else through + of_cell * _at(kept, step + 1)
-            by_step.append(tf.concat([of_cell, of_cell, of_cell, of_answer], -1) * _at(by_sums, step))
-        of_sums = concat(by_step[::-1], 0)
-        if steps == 1:
-            return of_sums, tf.zeros_like(recurrent)
-        earlier, later = (
-            tf.reshape(rows, [(steps - 1) * batch, -1]) for rows in (concat(answers[:-1], 0), of_sums[1:])
-        )
-        return of_sums, tf.matmul(earlier, later, transpose_a=True)
-
-    return concat(answers, 0), gradient
-
-
-def _at(rows: Tensor, step: int) -> Tensor:
-    return tf.slice(rows, [step, 0, 0], [1, *rows.shape[1:]])
+def _swapped(sequences: Tensor) -> Tensor:
+    """Exchange the axes of examples and of steps."""
+    return tf.transpose(sequences, [1, 0, *range(2, sequences.shape.rank)])

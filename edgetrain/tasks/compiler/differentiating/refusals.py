@@ -12,7 +12,7 @@ from edgetrain.tasks.compiler.lowering import title_of
 #: Prefix of the name scope for a layer's operators, followed by the layer's position in the model.
 SCOPE: Final = "layer-"
 #: The converter's message about an operator that LiteRT lacks, with its location.
-LACKING: Final = re.compile(r"""\"([^"]*)"\]?\): (?:error: )?'tf\.(\w+)' op is neither""")
+LACKING: Final = re.compile(r"""\"([^"]*)"\]?\)+: (?:error: )?'tf\.(\w+)' op is neither""")
 SHAPES: Final = "LiteRT does not support it: use other layers, such as RandomRotation, RandomZoom and RandomShear"
 COLOURS: Final = (
     "LiteRT does not support it: use other layers, such as RandomContrast, AutoContrast and RandomColorJitter"
@@ -64,6 +64,11 @@ def _of_scope(model: Any, scope: str, why: str) -> LayerNotSupported:
     return unusable(model.layers[int(match[1])], why)
 
 
+def calls_function(operation: Operation) -> bool:
+    """Return whether an operator has a function as an attribute."""
+    return any(value.HasField("func") for value in operation.node_def.attr.values())
+
+
 def check_operators(model: Any, operations: Iterable[Operation]) -> None:
     """Check that no operator calls a function, as branches and loops over tensors do: a program cannot compute its gradient.
 
@@ -71,5 +76,5 @@ def check_operators(model: Any, operations: Iterable[Operation]) -> None:
         LayerNotSupported: one does; the message names its layer.
     """
     for operation in operations:
-        if any(value.HasField("func") for value in operation.node_def.attr.values()):
+        if calls_function(operation):
             raise of_operation(model, operation, f"it branches or loops over tensors ({operation.type})")

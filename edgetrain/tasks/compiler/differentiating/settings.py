@@ -9,8 +9,9 @@ from keras import layers, regularizers
 
 from edgetrain.tasks.compiler.differentiating.added_losses import of_examples, summing
 from edgetrain.tasks.compiler.differentiating.copying import Tensor
+from edgetrain.tasks.compiler.differentiating.distributed import at_once, is_by_example
 from edgetrain.tasks.compiler.differentiating.normalizing import fused, fused_layers
-from edgetrain.tasks.compiler.differentiating.recurrent import is_usual, written_out
+from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent, scanning
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED, SCOPE, unusable
 from edgetrain.tasks.keras_internals import layers_within
 
@@ -20,9 +21,9 @@ SUMS: Final = (regularizers.L1, regularizers.L2, regularizers.L1L2)
 
 @contextmanager
 def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
-    """Unroll recurrent layers, and exclude padding from batch statistics and added losses.
+    """Make scans of recurrent layers, and exclude padding from batch statistics and added losses.
 
-    LiteRT has no loop that can be differentiated. `examples` [batch] is 1 for an example and 0 for padding.
+    `examples` [batch] is 1 for an example and 0 for padding.
     """
     sums = {} if examples is None else summing(model, own_layers(model))
     with ExitStack() as stack:
@@ -30,11 +31,10 @@ def for_programs(model: Any, examples: Tensor | None = None) -> Iterator[None]:
             if id(layer) in sums:
                 stack.enter_context(_set(layer, "call", of_examples(layer, sums[id(layer)], examples)))
             if isinstance(layer, layers.RNN):
-                stack.enter_context(_set(layer, "unroll", True))
-                if layer.go_backwards:
-                    stack.enter_context(_set(layer, "call", _reversed_first(layer, layer.call)))
-            if is_usual(layer):
-                stack.enter_context(_set(layer, "call", written_out(layer, layer.call)))
+                stack.enter_context(_set(layer, "inner_loop", scanning(layer)))
+                stack.enter_context(_set(layer, "unroll", True))  # which also keeps Keras from using cuDNN
+            if is_by_example(layer) and is_recurrent(model):  # other models keep the bytes that sites have approved
+                stack.enter_context(_set(layer, "call", at_once(layer.call)))
             if isinstance(layer, layers.BatchNormalization) and examples is not None:
                 stack.enter_context(_set(layer, "call", _masked(layer.call, examples)))
             if getattr(layer, "activity_regularizer", None) is not None and examples is not None:
@@ -79,18 +79,6 @@ def _scoped(call: Callable[..., Any], scope: str) -> Callable[..., Any]:
             return call(*args, **kwargs)
 
     return scoped
-
-
-def _reversed_first(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
-    """Call a backward layer as a forward one, with its steps and mask reversed. Unrolled, Keras would mask the wrong steps."""
-
-    def called(sequences: Tensor, *args: Any, mask: Tensor | None = None, **settings: Any) -> Tensor:
-        if mask is None:
-            return call(sequences, *args, **settings)
-        with _set(layer, "go_backwards", False):
-            return call(tf.reverse(sequences, [1]), *args, mask=tf.reverse(mask, [1]), **settings)
-
-    return called
 
 
 def _masked(call: Callable[..., Tensor], examples: Tensor) -> Callable[..., Tensor]:

@@ -6,7 +6,7 @@ from keras import Input, Model, Sequential, activations, constraints, layers
 
 CLASSES = 4
 IMAGE, SERIES, VECTOR = (8, 9, 3), (6, 5), (7,)
-#: For recurrent layers: a first step, one between others, and a last one. Each step has its own operators.
+#: For recurrent layers: a first step, one between others, and a last one.
 STEPS = (3, 5)
 #: The range of values in pictures.
 UNIT = (0, 1)

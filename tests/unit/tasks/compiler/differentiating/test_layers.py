@@ -6,6 +6,7 @@ import tensorflow as tf
 
 from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler import templates
+from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.noise import Noise
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.variables import program_variables
@@ -51,7 +52,8 @@ def test_random_layers_have_tensorflows_gradients_with_the_same_numbers(case):
     inputs = {"x": x, "y": y, "mask": mask, "learning_rate": np.float32(RATE)}
     found = made.run(signatures.GRADIENTS, made.weights, **inputs, noise=noise)
     unchanged = tf.function(
-        lambda drawn, *tensors: made.network._step.repeated(tensors, Noise(drawn).replacements), autograph=False
+        lambda drawn, *tensors: made.network._step.repeated(tensors, with_loops(Noise(drawn).replacements)),
+        autograph=False,
     )
     reference = [
         result.numpy() for result in unchanged(*map(tf.constant, (noise, *inputs.values(), *made.weights.values())))

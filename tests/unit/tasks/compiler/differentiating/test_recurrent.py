@@ -1,36 +1,119 @@
-"""Unrolled LSTM layers have the outputs and gradients of Keras's."""
+"""Recurrent layers become loops that give Keras's results, so that a build does not grow with the sequences."""
+
+from math import prod
 
 import numpy as np
 import pytest
 import tensorflow as tf
-from keras import layers
+from ai_edge_litert import schema_py_generated as schema
+from keras import layers, ops
 
-from edgetrain.tasks.compiler.differentiating.recurrent import is_usual, written_out
-
-
-def answer_and_gradients(layer, call, x):
-    with tf.GradientTape() as tape:
-        tape.watch(x)
-        answer = call(x)
-        total = tf.reduce_sum(answer * np.random.default_rng(1).random(answer.shape, np.float32))
-    return [answer, *tape.gradient(total, [x, *(variable.value for variable in layer.trainable_variables)])]
-
-
-@pytest.mark.parametrize("steps", [1, 2, 7])
-@pytest.mark.parametrize("settings", [{}, {"return_sequences": True}, {"go_backwards": True, "return_sequences": True}])
-def test_it_is_kerass(steps, settings):
-    layer = layers.LSTM(3, **settings)
-    x = tf.constant(np.random.default_rng(0).standard_normal((2, steps, 4)), tf.float32)
-    wanted = answer_and_gradients(layer, layer, x)
-    assert is_usual(layer)
-    found = answer_and_gradients(layer, written_out(layer, layer.call), x)
-    for ours, theirs in zip(found, wanted, strict=True):
-        np.testing.assert_allclose(ours, theirs, atol=1e-5)
-
-
-@pytest.mark.parametrize(
-    "settings",
-    [{"activation": "relu"}, {"recurrent_activation": "hard_sigmoid"}, {"use_bias": False}, {"dropout": 0.1}],
+from edgetrain.errors import LayerNotSupported
+from edgetrain.keys import PROGRAM_FILE, TEMPLATE_FILE
+from edgetrain.runtime.signatures import GRADIENTS
+from edgetrain.tasks.compiler import exporting
+from edgetrain.tasks.compiler.building import build_program
+from edgetrain.tasks.compiler.differentiating.nesting import PASSES, passes_for
+from edgetrain.tasks.compiler.fingerprints import fingerprint
+from edgetrain.tasks.compiler.freezing import INPUT, freeze
+from edgetrain.tasks.compiler.half_precision import operator_of
+from edgetrain.tasks.compiler.keras_loops import KerasLoops
+from edgetrain.tasks.compiler.preparing import prepared
+from edgetrain.tasks.files.loading import task_of_model
+from tests.slow import slow_except
+from tests.unit.tasks.compiler.differentiating.layer_table import row
+from tests.unit.tasks.compiler.differentiating.recurrent_table import (
+    LOOPED,
+    SERIES,
+    UNROLLED,
+    Cell,
+    Penalised,
+    cell_with,
 )
-def test_other_settings_are_left_to_keras(settings):
-    assert not is_usual(layers.LSTM(3, **settings))
+from tests.unit.tasks.networks import described
+
+
+def first_graph(program: bytes) -> list[int]:
+    model = schema.ModelT.InitFromPackedBuf(program, 0)
+    return [operator_of(model, operator) for operator in model.subgraphs[0].operators]
+
+
+def gradients_of(build) -> bytes:
+    model = exporting.seeded(build, 5)
+    return exporting.export_program(model, described(model, "series"), only=(GRADIENTS,))
+
+
+@pytest.mark.parametrize("case", slow_except(LOOPED, "states that move"))
+def test_loops_predict_train_and_freeze_as_keras_does(case):
+    files = build_program(task_of_model(LOOPED[case], "series")).files  # which compares all three with Keras
+    assert schema.BuiltinOperator.WHILE in first_graph(files[PROGRAM_FILE])
+    assert TEMPLATE_FILE in files
+
+
+@pytest.mark.parametrize("case", slow_except(UNROLLED, "as it says"))
+def test_what_no_loop_can_do_is_unrolled(case):
+    files = build_program(task_of_model(UNROLLED[case], "series")).files
+    assert schema.BuiltinOperator.WHILE not in first_graph(files[PROGRAM_FILE])
+    assert TEMPLATE_FILE in files
+
+
+def test_a_program_has_the_same_size_for_longer_sequences_and_the_same_bytes_each_time():
+    def over(steps):
+        return lambda: row(
+            (steps, 3),
+            layers.SimpleRNN(8, return_sequences=True),
+            layers.TimeDistributed(layers.Dense(2)),
+            layers.GlobalAveragePooling1D(),
+        )
+
+    short, long, again = (gradients_of(over(steps)) for steps in (125, 512, 512))
+    assert len(long) == pytest.approx(len(short), rel=0.02)
+    assert again == long
+
+
+def test_a_build_calls_a_cell_less_often_than_there_are_steps():
+    calls = []
+    build_program(task_of_model(lambda: row((100, 3), layers.RNN(cell_with(lambda h: calls.append(1) or h))), "series"))
+    assert 0 < len(calls) < 30
+
+
+def test_keras_runs_a_cell_that_adds_losses_eagerly():
+    model, x = row(SERIES, layers.RNN(Penalised())), np.ones((2, *SERIES), np.float32)
+    model(x)
+    wanted = [*map(float, model.losses)]
+    with KerasLoops(model).traced():
+        model(x)
+    assert [*map(float, model.losses)] == wanted
+    assert len(wanted) >= SERIES[0]
+
+
+def test_no_loop_has_many_passes_and_few_steps_are_added():
+    for steps in range(1, 3000):
+        passes = passes_for(steps)
+        assert max(passes) <= PASSES
+        assert steps <= prod(passes) <= 4 * steps / 3
+
+
+def test_the_fingerprint_covers_a_cell():
+    def of(factor):
+        task = task_of_model(lambda: row(SERIES, layers.RNN(cell_with(lambda h: factor * h))), "series")
+        with prepared(task, next(iter(task.models()))) as ready:
+            return fingerprint(ready.model, ready.spec)
+
+    assert of(0.5) == of(0.5) != of(0.25)
+
+
+@pytest.mark.slow
+def test_tensorflow_runs_the_frozen_graph():
+    task = task_of_model(lambda: row(SERIES, layers.RNN(Cell(), return_sequences=True)), "series")
+    x = np.random.default_rng(0).random((1, *SERIES), np.float32)
+    with prepared(task, next(iter(task.models()))) as ready:
+        wanted, frozen = ready.model(x), freeze(ready.model, ready.spec)
+    with tf.Graph().as_default(), tf.compat.v1.Session() as session:
+        tf.import_graph_def(tf.compat.v1.GraphDef.FromString(frozen.graph), name="")
+        np.testing.assert_allclose(session.run("logits:0", {f"{INPUT}:0": x}), wanted, atol=1e-5)
+
+
+def test_an_operator_that_litert_lacks_is_refused_with_the_name_of_its_layer():
+    with pytest.raises(LayerNotSupported, match=r"'culprit' \(RNN\), cannot be trained: .* TensorFlow's Digamma"):
+        gradients_of(lambda: row(SERIES, layers.RNN(cell_with(lambda h: tf.math.lgamma(ops.exp(h))), name="culprit")))

@@ -1,0 +1,201 @@
+"""Turn a scan into loops, and do outside them what is faster for all steps at once.
+
+Before the loops, that is all work on weights alone, and the products of weights with sequences. After them, it is the gradients of large
+weights. See J. Appleyard, T. Kočiský, P. Blunsom: "Optimizing Performance of Recurrent Neural Networks on GPUs" (2016).
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import compress
+from typing import Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import (
+    Operation,
+    Replacement,
+    Tensor,
+    again,
+    copied,
+    operations_for,
+)
+from edgetrain.tasks.compiler.differentiating.nesting import nested_loops
+from edgetrain.tasks.compiler.differentiating.scans import NO_GRADIENT, SCAN, Step, Tensors, parts, step_of
+
+#: Keeping a number of each step takes as long as adding this many numbers to a sum in each step.
+KEEPING: Final = 16
+
+
+def with_loops(replacements: Mapping[str, Replacement]) -> Mapping[str, Replacement]:
+    """Add the replacement of scans, which also makes the other replacements in their steps."""
+
+    def looped(operation: Operation, inputs: Tensors) -> Sequence[Tensor | None]:
+        step = step_of(operation)
+        if step is None:
+            return again(operation, inputs)
+        _, outputs, terms = parts(map(_is_used, operation.outputs), step.states, step.outputs, step.terms)
+        loop = _Loop(step, inputs, every)
+        return loop.results([*compress(step.outputs, outputs)], [*compress(step.terms, terms)])
+
+    every = {**replacements, SCAN: looped}
+    return every
+
+
+class _Loop:
+    """A scan with its inputs in the current graph. The keys of all dictionaries are names of the step's tensors."""
+
+    def __init__(self, step: Step, inputs: Tensors, replacements: Mapping[str, Replacement]) -> None:
+        self._step, self._replacements = step, replacements
+        self._first, sequences, shared = parts(inputs, step.states, step.rows, step.shared)
+        self._steps = sequences[0].shape[0]
+        self._zero = _computed_zero(sequences[0])
+        self._changing = _depending(step, [*step.states, *step.rows])
+        placeholders = [inside for _, inside in step.shared]
+        of_shared = _depending(step, placeholders) - self._changing
+        inside = [operation for operation in step.operations if operation.outputs[0].name in self._changing]
+        read = _distinct(tensor for operation in inside for tensor in operation.inputs if tensor.name in of_shared)
+        #: Values that are the same in each step.
+        self._fixed = _named(placeholders, shared)
+        self._fixed |= _named(read, self._copied(read, self._fixed))
+        #: Values for all steps, [steps, ...].
+        self._whole = _named(step.rows, sequences)
+        for operation in inside:
+            if operation.type == "MatMul" and self._source(operation.outputs[0]).name in self._whole:
+                self._for_all_steps(operation.outputs[0])
+
+    def results(self, outputs: Tensors, terms: Tensors) -> list[Tensor | None]:
+        """Return the results of the scan's operator, with None in place of all outputs and terms but these."""
+        step, later = self._step, self._summed_later(terms)
+        factors = [self._source(factor) for term in later for factor in term.op.inputs]
+        kept = {*self._whole, *(factor.name for factor in factors)}
+        last, sums = self._run(
+            [term for term in terms if not any(term is one for one in later)],
+            [*factors, *(output for output in outputs if self._source(output).name not in kept)],
+        )
+        for term in later:
+            sums[term.name] = self._product(term.op, *(_as_rows(self._for_all_steps(one)) for one in term.op.inputs))
+        wholes = _named(outputs, [*map(self._for_all_steps, outputs)])
+        return [
+            *last,
+            *(wholes.get(output.name) for output in step.outputs),
+            *(sums.get(term.name) for term in step.terms),
+        ]
+
+    def _run(self, terms: Tensors, wanted: Tensors) -> tuple[Tensors, dict[str, Tensor]]:
+        """Add the loops, which keep `wanted` for all steps. Return the last states, and the sums of `terms`."""
+        step, names = self._step, {tensor.name for tensor in wanted} - self._whole.keys()
+        pairs = zip(step.states, step.new_states, self._first, strict=True)
+        shifted = {old.name: (new, first) for old, new, first in pairs if new.name in names - _names(step.states)}
+        written = _distinct(tensor for tensor in wanted if tensor.name in names - shifted.keys())
+        ends = [*step.new_states, *terms, *written]
+        inside = operations_for(ends, {*self._whole, *self._fixed})
+        read = _names([*ends, *(tensor for operation in inside for tensor in operation.inputs)])
+
+        def body(position: Tensor, carried: Tensors) -> tuple[Tensors, Tensors]:
+            states, sums = parts(carried, step.states, terms)
+            known = {name: _inside(value) for name, value in self._fixed.items() if name in read}
+            known |= {name: tf.gather(value, position) for name, value in self._whole.items() if name in read}
+            new, own, rows = parts(self._copied(ends, known | _named(step.states, states)), states, terms, written)
+            # LiteRT overwrites the states one by one, so a state that only passes to another one needs memory of its own.
+            new = [
+                value + self._zero if self._may_be_a_state(state) else value
+                for state, value in zip(step.new_states, new, strict=True)
+            ]
+            return [*new, *map(tf.add, sums, own)], rows
+
+        first = [*self._first, *(tf.fill(term.shape, self._zero) for term in terms)]
+        shapes = [tensor.shape for tensor in written]
+        last, stacks = nested_loops(body, first, self._steps, shapes, self._zero, is_reversed=step.is_reversed)
+        self._whole |= _named(written, stacks)
+        for name, (new, start) in shifted.items():
+            after, start_row = self._whole[new.name], start[tf.newaxis]
+            self._whole[name] = tf.concat([after[1:], start_row] if step.is_reversed else [start_row, after[:-1]], 0)
+        states, sums = parts(last, step.states, terms)
+        return states, _named(terms, sums)
+
+    def _may_be_a_state(self, tensor: Tensor) -> bool:
+        """Return whether a tensor depends on no more than one state or row."""
+        sources = _names([*self._step.states, *self._step.rows])
+        return sum(operation.outputs[0].name in sources for operation in operations_for([tensor])) == 1
+
+    def _summed_later(self, terms: Tensors) -> list[Tensor]:
+        """Return the terms that are gradients of matrices, if one product after the loops is faster than one in each step."""
+        products = [
+            term
+            for term in terms
+            if term.op.type == "MatMul"
+            and (term.op.get_attr("transpose_a"), term.op.get_attr("transpose_b")) == (True, False)
+            and _names(term.op.inputs) <= self._changing
+        ]
+        added = Counter[str]()
+        for term in products:
+            added[term.op.inputs[1].name] += term.shape.num_elements()
+        return [
+            term
+            for term in products
+            if added[term.op.inputs[1].name] > KEEPING * term.op.inputs[1].shape.num_elements()
+        ]
+
+    def _source(self, tensor: Tensor) -> Tensor:
+        """Return the changing tensor from which products with fixed ones lead to `tensor`."""
+        operation = tensor.op
+        if operation.type not in ("MatMul", "Mul"):
+            return tensor
+        left, right = operation.inputs
+        fits = left.shape == tensor.shape if operation.type == "Mul" else not operation.get_attr("transpose_a")
+        return self._source(left) if fits and left.name in self._changing and right.name in self._fixed else tensor
+
+    def _for_all_steps(self, tensor: Tensor) -> Tensor:
+        """Return a tensor's values in all steps. Those of its source have to be known."""
+        if tensor.name not in self._whole:
+            left, right = self._for_all_steps(tensor.op.inputs[0]), self._fixed[tensor.op.inputs[1].name]
+            whole = left * right if tensor.op.type == "Mul" else self._product(tensor.op, _as_rows(left), right)
+            self._whole[tensor.name] = tf.reshape(whole, [self._steps, *tensor.shape])
+        return self._whole[tensor.name]
+
+    def _product(self, operation: Operation, left: Tensor, right: Tensor) -> Tensor:
+        return self._replacements.get(operation.type, again)(operation, [left, right])[0]
+
+    def _copied(self, tensors: Tensors, known: Mapping[str, Tensor]) -> list[Tensor]:
+        return copied(tensors, {}, self._replacements, known) if tensors else []
+
+
+def _is_used(output: Tensor) -> bool:
+    return any(consumer.type != NO_GRADIENT for consumer in output.consumers())
+
+
+def _names(tensors: Iterable[Tensor]) -> set[str]:
+    return {tensor.name for tensor in tensors}
+
+
+def _named(tensors: Tensors, values: Tensors) -> dict[str, Tensor]:
+    return {tensor.name: value for tensor, value in zip(tensors, values, strict=True)}
+
+
+def _distinct(tensors: Iterable[Tensor]) -> list[Tensor]:
+    return [*{tensor.name: tensor for tensor in tensors}.values()]
+
+
+def _depending(step: Step, sources: Tensors) -> set[str]:
+    """Return the names of these tensors, and of those that a step computes from them."""
+    names = _names(sources)
+    for operation in step.operations:
+        if any(tensor.name in names for tensor in operation.inputs):
+            names |= _names(operation.outputs)
+    return names
+
+
+def _computed_zero(tensor: Tensor) -> Tensor:
+    """Return a 0 that depends on a tensor, so that the converter neither removes it nor stores blocks of it in the file."""
+    number = tf.reshape(tf.slice(tensor, [0] * tensor.shape.rank, [1] * tensor.shape.rank), [])
+    return tf.cast(tf.abs(number) < 0, tf.float32)
+
+
+def _inside(value: Tensor) -> Tensor:
+    """Return a tensor for use in a loop. A constant stays one, because replacements and LiteRT's fastest kernels need that."""
+    known = tf.get_static_value(value)
+    return value if known is None else tf.constant(known, value.dtype)
+
+
+def _as_rows(whole: Tensor) -> Tensor:
+    return tf.reshape(whole, [-1, whole.shape[-1]])

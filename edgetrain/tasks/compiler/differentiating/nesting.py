@@ -1,0 +1,64 @@
+"""Loops that write a row in each step, in a time that is nearly linear in the number of steps.
+
+LiteRT copies all that a loop changes, twice in each pass, so a single loop would copy the rows of all steps in each step. Here an inner
+loop writes a few rows, the loop around it a few of these blocks, and so on.
+"""
+
+from collections.abc import Callable, Sequence
+from math import prod
+from typing import Any, Final
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Tensor
+from edgetrain.tasks.tensorflow_internals import dynamic_update_slice
+
+#: The most passes of one loop.
+PASSES: Final = 8
+
+Tensors = Sequence[Tensor]
+Body = Callable[[Tensor, Tensors], tuple[Tensors, Tensors]]
+
+
+def nested_loops(
+    body: Body, first: Tensors, steps: int, shapes: Sequence[Any], filler: Tensor, *, is_reversed: bool
+) -> tuple[Tensors, Tensors]:
+    """Call `body` with each step's position and the values that it returned before. Return its last values, and its rows [steps, ...].
+
+    The rows have these `shapes`. `filler` is any number that is not a constant: the converter would store empty blocks in the file.
+    """
+
+    def loops(passes: Sequence[int], begin: Tensor, values: Tensors) -> tuple[Tensors, Tensors]:
+        if not passes:
+            values, rows = body(steps - 1 - begin if is_reversed else begin, values)
+            return values, [tf.reshape(row, [1, -1]) for row in rows]
+        size, span = prod(passes), prod(passes[1:])
+        end = begin + size if steps % size == 0 else tf.minimum(begin + size, steps)
+
+        def one_pass(at: Tensor, values: Tensors, blocks: Tensors) -> tuple[Tensor, Tensors, Tensors]:
+            values, written = loops(passes[1:], at, values)
+            corner = tf.stack([begin + (size - span) - at if is_reversed else at - begin, 0])
+            return (
+                at + span,
+                [*values],
+                [dynamic_update_slice(*pair, corner) for pair in zip(blocks, written, strict=True)],
+            )
+
+        empty = [tf.fill([size, shape.num_elements()], filler) for shape in shapes]
+        _, values, blocks = tf.while_loop(lambda at, *_: at < end, one_pass, (begin, [*values], empty))
+        return values, blocks
+
+    last, blocks = loops(passes_for(steps) if shapes else [steps], tf.constant(0), first)
+    if any(block.shape[0] > steps for block in blocks):
+        blocks = [block[-steps:] if is_reversed else block[:steps] for block in blocks]
+    return last, [tf.reshape(block, [steps, *shape]) for block, shape in zip(blocks, shapes, strict=True)]
+
+
+def passes_for(steps: int) -> list[int]:
+    """Return the passes of each loop, from the outermost one: nearly equal numbers whose product is at least `steps`."""
+    passes = [1]
+    while PASSES ** len(passes) < steps:
+        passes.append(1)
+    while prod(passes) < steps:
+        passes[passes.index(min(passes))] += 1
+    return passes[::-1]

@@ -1,0 +1,129 @@
+"""Scans: a function that is applied to each step of sequences, and passes states from one step to the next.
+
+While a model is traced and differentiated, a scan is one operator, which carries the graph of one step. Its gradient is another scan, in
+the opposite direction: P. J. Werbos: "Backpropagation Through Time: What It Does and How to Do It" (1990). That one gets only the states
+of the first, and computes the rest of a step again. `edgetrain.tasks.compiler.differentiating.loops` turns both into loops.
+"""
+
+import hashlib
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from itertools import islice
+from typing import Any, Final, Self
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Tensor, operations_for
+from edgetrain.tasks.tensorflow_internals import FuncGraph
+
+#: The type of a scan's operator. TensorFlow allows it any inputs and outputs, and it is never run.
+SCAN: Final = "PyFuncStateless"
+GRADIENT: Final = "EdgetrainScan"
+#: The type of operator that TensorFlow passes as the gradient of an unused output.
+NO_GRADIENT: Final = "ZerosLike"
+
+Tensors = Sequence[Tensor]
+
+
+@dataclass(frozen=True, eq=False)
+class Step:
+    """One step of a scan, as tensors of a graph of its own.
+
+    `states` and `rows`, one of each sequence, are placeholders. A scan returns the last `new_states`, the `outputs` of all steps, and the
+    sums of `terms` over the steps.
+    """
+
+    graph: Any
+    states: Tensors
+    rows: Tensors
+    new_states: Tensors
+    outputs: Tensors
+    terms: Tensors = ()
+    is_reversed: bool = False
+
+    @classmethod
+    def of(
+        cls, function: Callable[[Tensors, Tensors], tuple[Tensors, Tensors]], states: Tensors, sequences: Tensors
+    ) -> Self:
+        """Trace a function from states and rows to new states and outputs. The first axis of the sequences has their steps."""
+        graph = FuncGraph("step")
+        with graph.as_default():
+            before, rows = _like(states), _like(sequences, first_axis=1)
+            after, outputs = ([*map(tf.convert_to_tensor, part)] for part in function(before, rows))
+            return cls(graph, before, rows, [*map(graph.capture, after)], [*map(graph.capture, outputs)])
+
+    @cached_property
+    def operations(self) -> list[Operation]:
+        """Return the step's operators, in order."""
+        return operations_for([*self.new_states, *self.outputs, *self.terms])
+
+    @cached_property
+    def shared(self) -> list[tuple[Tensor, Tensor]]:
+        """Return the tensors that all steps use, such as weights, each with its placeholder in the step's graph."""
+        needed = {operation.name for operation in self.operations}
+        return [(outside, inside) for outside, inside in self.graph.captures if inside.op.name in needed]
+
+
+def scan(step: Step, states: Tensors, sequences: Tensors) -> list[list[Tensor]]:
+    """Return the last states, the outputs [steps, ...], and the sums of the terms."""
+    kept = replace(step, outputs=[*step.outputs, *step.states])  # for the gradient
+    shapes = [
+        *(state.shape for state in states),
+        *([sequences[0].shape[0], *output.shape] for output in kept.outputs),
+        *(term.shape for term in step.terms),
+    ]
+    inputs = [*states, *sequences, *(outside for outside, _ in kept.shared)]
+    with tf.compat.v1.get_default_graph().gradient_override_map({SCAN: GRADIENT}):
+        results = tf.raw_ops.PyFuncStateless(
+            input=inputs, token=_checksum(kept), Tout=[tf.float32] * len(shapes), name="scan"
+        )
+    for result, shape in zip(results, shapes, strict=True):
+        result.set_shape(shape)
+    results[0].op.step = kept
+    last, outputs, _, sums = parts(results, states, step.outputs, states, step.terms)
+    return [last, outputs, sums]
+
+
+def step_of(operation: Operation) -> Step | None:
+    """Return the step of a scan's operator, whose last outputs are its states; None for any other operator."""
+    return getattr(operation, "step", None)
+
+
+def parts(values: Iterable[Tensor], *like: Sequence[Any]) -> list[list[Tensor]]:
+    """Cut values into lists with the lengths of others."""
+    left = iter(values)
+    return [[*islice(left, len(other))] for other in like]
+
+
+@tf.RegisterGradient(GRADIENT)  # type: ignore[untyped-decorator]
+def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
+    step: Step = operation.step
+    of_last, of_outputs, of_sums = parts(map(tf.convert_to_tensor, upstream), step.states, step.outputs, step.terms)
+    used = [(output, d) for output, d in zip(step.outputs, of_outputs, strict=True) if d.op.type != NO_GRADIENT]
+    of_used = [d for _, d in used]
+    numbers = [inside for _, inside in step.shared if inside.dtype == tf.float32]
+    with step.graph.as_default():
+        of_states, of_rows = _like(step.states), _like(of_used, first_axis=1)
+        ends = [*step.new_states, *(output for output, _ in used), *step.terms]
+        given = [*of_states, *of_rows, *map(step.graph.capture, of_sums)]
+        derived = tf.gradients(ends, [*step.states, *step.rows, *numbers], given, unconnected_gradients="zero")
+        results = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, numbers)
+    back = Step(step.graph, of_states, [*step.states, *step.rows, *of_rows], *results, is_reversed=not step.is_reversed)
+    _, sequences = parts(operation.inputs, step.states, step.rows)
+    _, _, states = parts(operation.outputs, step.states, step.outputs[len(step.states) :], step.states)
+    of_first, of_sequences, of_numbers = scan(back, of_last, [*states, *sequences, *of_used])
+    of_shared = [of_numbers.pop(0) if inside.dtype == tf.float32 else None for _, inside in step.shared]
+    return [*of_first, *of_sequences, *of_shared]
+
+
+def _like(tensors: Tensors, first_axis: int = 0) -> list[Tensor]:
+    return [tf.compat.v1.placeholder(tensor.dtype, tensor.shape[first_axis:]) for tensor in tensors]
+
+
+def _checksum(step: Step) -> str:
+    """Return the SHA-256 of what a step computes. It is an attribute of the operator, so that a model's fingerprint covers it."""
+    total = hashlib.sha256(" ".join(end.name for end in (*step.new_states, *step.outputs, *step.terms)).encode())
+    for operation in step.operations:
+        total.update(operation.node_def.SerializeToString(deterministic=True))
+    return total.hexdigest()

@@ -1,0 +1,92 @@
+"""Let Keras run its recurrent layers as traced loops while the rest of a model runs eagerly. Importing this module imports TensorFlow.
+
+Eagerly, each step takes milliseconds.
+"""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import wraps
+from typing import Any, Final
+from unittest.mock import patch
+
+import tensorflow as tf
+from keras import StatelessScope, layers, tree
+
+from edgetrain.tasks.keras_internals import get_stateless_scope, layers_within
+from edgetrain.tasks.tensorflow_internals import without_call_stacks
+
+Tensor = Any
+#: Up to this length, a sequence takes less time than a trace.
+FEW_STEPS: Final = 8
+
+
+class KerasLoops:
+    """The recurrent layers of a model. Each is traced once for all sizes of batches."""
+
+    def __init__(self, model: Any) -> None:
+        self._calls = [(layer, _looping(layer)) for layer in layers_within(model) if isinstance(layer, layers.RNN)]
+
+    @contextmanager
+    def traced(self) -> Iterator[None]:
+        """Make eager calls of the layers run their traces."""
+        with ExitStack() as stack:
+            for layer, call in self._calls:
+                stack.enter_context(patch.dict(vars(layer), call=call))
+            yield
+
+
+def _looping(layer: Any) -> Callable[..., Any]:
+    """Return a replacement of a layer's `call`."""
+    call, traces = layer.call, dict[str, Any]()
+
+    @wraps(call)
+    def replacement(*args: Any, **kwargs: Any) -> Any:
+        tensors = [value for value in tree.flatten((args, kwargs)) if tf.is_tensor(value)]
+        if not (tensors and _is_long(tensors[0]) and _may_be_traced(layer)):
+            return call(*args, **kwargs)
+        described = tree.map_structure(_for_any_batch, (args, kwargs))
+        has_constant_noise = bool(kwargs.get("training")) and tf.config.functions_run_eagerly()
+        key = repr((described, has_constant_noise))
+        if key not in traces:
+            traces[key] = _trace(layer, call, described)
+        return call(*args, **kwargs) if traces[key] is None else traces[key](*tensors)
+
+    return replacement
+
+
+def _trace(layer: Any, call: Callable[..., Any], described: Any) -> Any:
+    """Return a function of the tensors among a call's arguments; None if the layer only runs eagerly, adds losses or changes variables."""
+    scope, values = StatelessScope(collect_losses=True), tree.flatten(described)
+
+    def function(*tensors: Tensor) -> Any:
+        left = iter(tensors)
+        arguments = [next(left) if isinstance(value, tf.TensorSpec) else value for value in values]
+        args, kwargs = tree.pack_sequence_as(described, arguments)
+        with scope:
+            return call(*args, **kwargs)
+
+    with ExitStack() as stack, without_call_stacks():
+        for member in layers_within(layer):  # a cell may keep tensors of the trace
+            stack.enter_context(patch.dict(vars(member)))
+        try:
+            wanted = [value for value in values if isinstance(value, tf.TensorSpec)]
+            trace = tf.function(function, autograph=False).get_concrete_function(*wanted)
+        except (TypeError, ValueError, NotImplementedError, AttributeError):  # the eager call raises a real error again
+            return None
+    numbers = [variable for variable in layer.variables if variable.dtype.startswith("float")]
+    return None if scope.losses or any(scope.get_current_value(one) is not None for one in numbers) else trace
+
+
+def _is_long(sequences: Tensor) -> bool:
+    return bool(tf.executing_eagerly() and sequences.shape.rank > 1 and sequences.shape[1] > FEW_STEPS)
+
+
+def _may_be_traced(layer: Any) -> bool:
+    """Return whether a layer has a loop, has all its variables already, and is to use their own values."""
+    scope = get_stateless_scope()
+    has_others = scope is not None and any(scope.get_current_value(weight) is not None for weight in layer.weights)
+    return not (layer.unroll or has_others) and all(member.built for member in layers_within(layer))
+
+
+def _for_any_batch(value: Any) -> Any:
+    return tf.TensorSpec([None, *value.shape[1:]], value.dtype) if tf.is_tensor(value) else value
