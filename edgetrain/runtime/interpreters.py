@@ -53,6 +53,11 @@ class Interpreters:
             self._loaded.append(self._load())
         return self._loaded[number]
 
+    def use_threads(self, threads: int) -> None:
+        """Change the number of threads, and drop the interpreters that are then too many."""
+        self.threads = threads
+        del self._loaded[threads:]
+
     def at_once(self, signature: str) -> int:
         """Return how many calls of a signature should run at once now. It depends on times, so no result may depend on it."""
         calls = self._calls[signature]

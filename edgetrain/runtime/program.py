@@ -67,13 +67,10 @@ class TrainingProgram:
         """
         self.spec, self._interpreters = spec, load(program, threads)
         self._interpreter = self._interpreters.first
-        infer_batch, answer = check_signatures(self._interpreter, spec)
-        self._answer = answer
-        self.classes = classes_of(spec, answer)
+        self._infer_batch, self._answer = check_signatures(self._interpreter, spec)
+        self.classes = classes_of(spec, self._answer)
         self._check_labels = CHECKS[spec.kind]
-        self._engine: Engine = native_engine(spec, engine, answer, threads) or LiteRTEngine(
-            self._interpreters, spec, infer_batch, answer
-        )
+        self._engine = self._new_engine(engine)
         self._features = Features(self._interpreters, spec)
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
@@ -87,8 +84,13 @@ class TrainingProgram:
     def use_threads(self, threads: int) -> None:
         """Change the number of threads. The features that it has computed are kept. Do not call it during a training."""
         if threads != self.threads:
-            self._engine = native_engine(self.spec, self._engine.name, self._answer, threads) or self._engine
-            self._interpreters.threads = threads
+            self._interpreters.use_threads(threads)
+            self._engine = self._new_engine(self._engine.name)
+
+    def _new_engine(self, name: EngineName | None) -> Engine:
+        return native_engine(self.spec, name, self._answer, self.threads) or LiteRTEngine(
+            self._interpreters, self.spec, self._infer_batch, self._answer
+        )
 
     def train(
         self,

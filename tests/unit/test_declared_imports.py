@@ -19,7 +19,7 @@ EXTRAS = {
     "edgetrain.prediction.onnx_model": {"serve"},
     "edgetrain.sdk.models.exported_onnx": {"tasks"},
     "edgetrain.sdk.runs.history_plot": {"plots"},
-    "edgetrain.sdk.simulation.clients": {"tasks"},
+    "edgetrain.sdk.simulation.processes": {"tasks"},
     "edgetrain.datasets": {"tasks"},
     "edgetrain.detection": {"tasks"},
     "edgetrain.federated": {"privacy"},

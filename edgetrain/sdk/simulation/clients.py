@@ -1,13 +1,10 @@
-"""Train clients in processes on this machine, which share its cores."""
+"""Train clients in processes on this machine."""
 
 import logging
 import os
-import re
-import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures.process import BrokenProcessPool
-from contextlib import contextmanager, nullcontext
+from contextlib import closing, contextmanager, nullcontext
 from functools import partial
 from itertools import cycle
 from pathlib import Path
@@ -23,7 +20,7 @@ from edgetrain.contracts import (
     SelectedCohort,
     TrainClientRequest,
 )
-from edgetrain.errors import ProgramInvalid, TaskInvalid, WorkerKilled
+from edgetrain.errors import ProgramInvalid, TaskInvalid
 from edgetrain.rounds.evaluate_model import Measure, tally_of_client
 from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
@@ -31,9 +28,10 @@ from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.runtime.metrics.tallies import Tally
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
+from edgetrain.sdk.simulation.processes import Processes
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
-from edgetrain.support.cores import limited_to, usable_cores
+from edgetrain.support.cores import usable_cores
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.silence import quiet
 
@@ -43,8 +41,6 @@ PATIENCE_SECONDS: Final = 1e9
 MOST_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
 SHORT_SECONDS: Final = 0.04
-#: How often a process looks whether its simulation is still there.
-WATCH_SECONDS: Final = 1.0
 #: The training program of this process.
 PROGRAMS: Final = Programs(load_program)
 
@@ -95,20 +91,17 @@ def program_loaded(stores: RoundStores, task: Task, program_id: str) -> Iterator
 def training(
     folder: Path, stores: RoundStores, processes: int | None = None, trainer_notes: Callable[[str], None] | None = None
 ) -> Iterator[tuple[Train, Measure]]:
-    """Start the processes, yield the functions that train a cohort and measure a model in them, and end them afterwards.
+    """Yield the functions that train a cohort and measure a model in other processes, and end these afterwards.
 
     `stores` are those below `folder`. `trainer_notes` is given if the task has its own trainer. It receives the different reasons
     for which clients were refused, and their different notes.
     """
     state_table, runs = cast("MemoryStateTable", stores.state_table), cast("FolderStore", stores.runs)
-    from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
-
     cores, told, are_short = usable_cores(), set[str](), False
     work = partial(_train, folder, isinstance(runs, PrivateFolder), trainer_notes is not None)
     alike = _alike() if trainer_notes else {}
-    workers = processes or max(1, cores // int(alike.get(OPENMP, 1)))
-    pool = ProcessPoolExecutor(workers, initializer=_end_with, initargs=(os.getpid(),), env=alike)
-    with libraries_limited_to(cores), pool, _naming_deaths():
+    pool = Processes(cores, processes or max(1, cores // int(alike.get(OPENMP, 1))), alike)
+    with libraries_limited_to(cores), closing(pool):
 
         def tell(message: str, start: str) -> None:
             if trainer_notes is not None and message not in told and len(told) < MOST_NOTES:
@@ -117,9 +110,8 @@ def training(
 
         def train(cohort: SelectedCohort, batches: Sequence[ClientBatch]) -> None:
             nonlocal are_short
-            sent, seconds = joined(batches, workers) if are_short else batches, 0.0
-            each = partial(work, cohort.run_id, cohort.round)
-            for receipts, refusals, notes in pool.map(each, sent, shares(cores, workers, len(sent))):
+            sent, seconds = joined(batches, pool.most) if are_short else batches, 0.0
+            for receipts, refusals, notes in pool.map(partial(work, cohort.run_id, cohort.round), sent):
                 for receipt in receipts:
                     seconds += receipt.seconds or 0.0
                     runs.know(receipt.key, receipt.sha256)
@@ -133,7 +125,7 @@ def training(
 
         def measure(run: RunRecord, number: int, model: ModelPointer, tests: Sequence[ClientData]) -> Iterable[Tally]:
             each = partial(_measure, folder, isinstance(runs, PrivateFolder), run, number, model)
-            return list(pool.map(each, tests, shares(cores, workers, len(tests))))
+            return list(pool.map(each, tests))
 
         yield train, measure
 
@@ -141,12 +133,6 @@ def training(
 def _alike() -> dict[str, str]:
     """Return the variables of a trainer's processes. The order of a framework's sums depends on its threads, and a set's on a seed."""
     return {**thread_variables(1), "PYTHONHASHSEED": os.environ.get("PYTHONHASHSEED") or "0"}
-
-
-def shares(cores: int, processes: int, jobs: int) -> list[int]:
-    """Return the cores for each job. If all jobs run at once, the first get the remainder, because they are the largest."""
-    each, more = divmod(cores, max(1, min(processes, jobs)))
-    return [max(1, each + (number < more and jobs <= processes)) for number in range(jobs)]
 
 
 def joined(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
@@ -157,47 +143,22 @@ def joined(batches: Sequence[ClientBatch], most: int) -> list[ClientBatch]:
     return [ClientBatch(index=index, clients=tuple(group)) for index, group in enumerate(groups)]
 
 
-def _end_with(parent: int) -> None:
-    """Make this process end if its simulation is killed. It would otherwise wait for work forever, and keep its memory."""
-
-    def watch() -> None:
-        while os.getppid() == parent:
-            time.sleep(WATCH_SECONDS)
-        os._exit(1)
-
-    threading.Thread(target=watch, daemon=True).start()
-
-
-@contextmanager
-def _naming_deaths() -> Iterator[None]:
-    """Raise `WorkerKilled` if a process has ended while it was needed."""
-    try:
-        yield
-    except BrokenProcessPool as error:
-        how = re.search(r"SIG[A-Z]+", str(error))
-        raise WorkerKilled(
-            f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. The system does that when memory runs out: "
-            "close other programs, or use a smaller model, or fewer processes (processes=1 in Python)"
-        ) from error
-
-
 def _measure(
-    folder: Path, is_private: bool, run: RunRecord, number: int, model: ModelPointer, test: ClientData, cores: int
+    folder: Path, is_private: bool, run: RunRecord, number: int, model: ModelPointer, test: ClientData
 ) -> Tally:
     stores = folder_stores(folder, MemoryStateTable(), is_private=is_private)
-    with limited_to(cores):
-        return tally_of_client(stores, PROGRAMS, run, number, model, test)
+    return tally_of_client(stores, PROGRAMS, run, number, model, test)
 
 
 def _train(
-    folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch, cores: int
+    folder: Path, is_private: bool, is_trainer: bool, run_id: str, number: int, batch: ClientBatch
 ) -> tuple[list[Receipt], list[Refusal], list[str]]:
     """Train a batch as TrainClient does. Return what it wrote into the state table, and its clients' notes."""
     state_table, notes = MemoryStateTable(), list[str]()
     deadline = time.time() + PATIENCE_SECONDS
     request = TrainClientRequest(run_id=run_id, round=number, batch=batch, deadline=deadline)
     logging.getLogger(train_client.__module__).setLevel(logging.ERROR)  # the state table has the refusals
-    with limited_to(cores), nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
+    with nullcontext() if is_trainer else quiet():  # LiteRT prints a greeting
         train_client(
             SharedStores(folder_stores(folder, state_table, is_private=is_private)),
             PROGRAMS,

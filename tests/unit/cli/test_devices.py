@@ -22,6 +22,7 @@ from edgetrain.sdk.cloud import outputs
 from edgetrain.sdk.fleet import documents as device_documents
 from edgetrain.sdk.fleet import publisher
 from edgetrain.sdk.models.documents import ModelVersion
+from edgetrain.support.cores import usable_cores
 from edgetrain.support.p256 import public_pem
 from tests.unit.fakes.cores import has_cores
 from tests.unit.fakes.devices import API, Deployment, load
@@ -324,12 +325,17 @@ def test_one_process_answers_while_it_trains_and_stops_in_a_round(edgetrain_, cl
     assert "training" not in [thread.name for thread in threading.enumerate()]
 
 
-def test_run_trains_within_the_options_of_train(edgetrain_, cloud, examples):
+def test_run_trains_within_the_options_of_train(edgetrain_, cloud, examples, monkeypatch):
     run = ("device", "run", "--task", "toy", "--once", "--train", str(examples))
     cloud.open_round()
     assert "refused: " in edgetrain_(*run, "--max-epsilon", "2").stderr
     assert cloud.counted == []
-    ended = edgetrain_(*run)
+    seen, train = [], ToyProgram.train
+    monkeypatch.setattr(
+        ToyProgram, "train", lambda *given, **more: seen.append(usable_cores()) or train(*given, **more)
+    )
+    ended = edgetrain_(*run, "--cores", "3")
+    assert seen == [3]
     assert "round 1 of run: 4 examples" in ended.stderr
     assert "round 1" not in ended.stdout, "it has only lines of JSON"
     assert (ended.code, len(cloud.counted)) == (0, 1)

@@ -74,8 +74,8 @@ def test_features_training_and_evaluation_have_the_same_bytes(built, monkeypatch
         assert len(program._interpreters._loaded) == threads
         assert threads_of(program._engine) == threads
     program.use_threads(2)
-    assert threads_of(program._engine) == (2 if program._engine.name == "native" else 3)
     assert found == [results(program, base, settings)] * 3
+    assert threads_of(program._engine) == len(program._interpreters._loaded) == 2
 
 
 class Echo:

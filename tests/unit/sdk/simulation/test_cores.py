@@ -1,6 +1,7 @@
 """How a simulation shares its cores."""
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import numpy as np
 import pytest
@@ -10,7 +11,8 @@ import edgetrain
 from edgetrain.errors import UsageError
 from edgetrain.rounds import train_client
 from edgetrain.runtime.program import TrainingProgram
-from edgetrain.sdk.simulation.clients import shares
+from edgetrain.sdk.simulation.processes import Processes, shares
+from edgetrain.support.cores import usable_cores
 from tests.unit.fakes.cores import has_cores, shares_short_calls
 
 
@@ -20,6 +22,16 @@ from tests.unit.fakes.cores import has_cores, shares_short_calls
 )
 def test_jobs_that_run_at_once_share_the_cores(cores, processes, expected):
     assert shares(cores, processes, len(expected)) == expected
+
+
+def test_processes_are_started_as_the_jobs_need_them(monkeypatch):
+    has_cores(monkeypatch, 8)
+    started = []
+    monkeypatch.setattr("loky.ProcessPoolExecutor", lambda count, **_: started.append(count) or ThreadPoolExecutor(1))
+    with closing(Processes(6, 6, {})) as pool:
+        found = [list(pool.map(lambda _: usable_cores(), range(jobs))) for jobs in (0, 2, 1, 3, 4, 7, 1)]
+    assert found == [[], [3, 3], [6], [2, 2, 2], [2, 2, 1, 1], [1] * 7, [6]]
+    assert started == [2, 4, 6]
 
 
 def test_one_client_gets_all_cores_and_the_same_bytes(monkeypatch, caplog):

@@ -1,0 +1,90 @@
+"""The processes of a simulation, which share its cores."""
+
+import os
+import re
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures.process import BrokenProcessPool
+from contextlib import contextmanager
+from itertools import repeat
+from typing import Any, Final, TypeVar
+
+from edgetrain.errors import WorkerKilled
+from edgetrain.support.cores import limited_to
+
+Job = TypeVar("Job")
+Result = TypeVar("Result")
+#: How often a process looks whether its simulation is still there.
+WATCH_SECONDS: Final = 1.0
+
+
+class Processes:
+    """At most `most` processes with these environment `variables`.
+
+    They are only as many as the jobs need, because each keeps its own program, with its features and the memory of its threads.
+    """
+
+    def __init__(self, cores: int, most: int, variables: Mapping[str, str]) -> None:
+        self._cores, self.most, self._variables = cores, most, variables
+        self._pool: Any = None
+        self._started = 0
+
+    def map(self, function: Callable[[Job], Result], jobs: Sequence[Job]) -> Iterator[Result]:
+        """Yield the results of the jobs in their order. Each job is limited to its share of the cores.
+
+        Raises:
+            WorkerKilled: a process has ended while it was needed.
+        """
+        if self._started < min(self.most, len(jobs)):
+            self._start(min(self.most, max(len(jobs), 2 * self._started)))  # so that cohorts of any sizes restart few
+        if jobs:
+            with _naming_deaths():
+                yield from self._pool.map(_within, shares(self._cores, self.most, len(jobs)), repeat(function), jobs)
+
+    def close(self) -> None:
+        """End the processes after their jobs."""
+        if self._pool is not None:
+            self._pool.shutdown()
+
+    def _start(self, count: int) -> None:
+        from loky import ProcessPoolExecutor  # unlike Python's own, its processes do not run the caller's script again
+
+        self.close()
+        self._pool = ProcessPoolExecutor(count, initializer=_end_with, initargs=(os.getpid(),), env=self._variables)
+        self._started = count
+
+
+def shares(cores: int, processes: int, jobs: int) -> list[int]:
+    """Return the cores for each job. If all jobs run at once, the first get the remainder, because they are the largest."""
+    each, more = divmod(cores, max(1, min(processes, jobs)))
+    return [max(1, each + (number < more and jobs <= processes)) for number in range(jobs)]
+
+
+def _within(cores: int, function: Callable[[Job], Result], job: Job) -> Result:
+    with limited_to(cores):
+        return function(job)
+
+
+def _end_with(parent: int) -> None:
+    """Make this process end if its simulation is killed. It would otherwise wait for work forever, and keep its memory."""
+
+    def watch() -> None:
+        while os.getppid() == parent:
+            time.sleep(WATCH_SECONDS)
+        os._exit(1)
+
+    threading.Thread(target=watch, daemon=True).start()
+
+
+@contextmanager
+def _naming_deaths() -> Iterator[None]:
+    """Raise `WorkerKilled` if a process has ended while it was needed."""
+    try:
+        yield
+    except BrokenProcessPool as error:
+        how = re.search(r"SIG[A-Z]+", str(error))
+        raise WorkerKilled(
+            f"a process that trains clients was killed{f' by {how[0]}' if how else ''}. The system does that when memory runs out: "
+            "close other programs, or use a smaller model, or fewer processes (processes=1 in Python)"
+        ) from error
