@@ -66,7 +66,7 @@ def threads_of(engine) -> int:
 )
 def test_features_training_and_evaluation_have_the_same_bytes(built, monkeypatch, engine, settings):
     monkeypatch.setattr("edgetrain.runtime.program.secret_draws", partial(np.random.default_rng, 5))
-    monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, total: total.fill(7))
+    monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, total, threads: total.fill(7))
     base, found = decode(built.files[keys.WEIGHTS_FILE]), []
     for threads in (1, 2, 3):
         program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec, engine, threads)
