@@ -90,10 +90,10 @@ def compare(
     clients' examples in one place, once with the clients' batch size and once with a larger one.
     """
     from edgetrain.sdk.runs.comparing import Settings
-    from edgetrain.tasks.registry import find_task
+    from edgetrain.tasks.registry import file_of, get_task, name_of
 
     Settings(large_batch, warm_up_epochs, instance, central_epochs)  # refuses invalid ones before a run starts
-    name = find_task(task, console.note).name  # `task` may be a file
+    name = get_task(task).name if (file := file_of(task)) is None else name_of(str(file))
     run_options = {"rounds": rounds, "clients_per_round": clients_per_round, "strategy": strategy, "seed": seed}
     given = {option: value for option, value in run_options.items() if value is not None}
     document = deployment.compare(

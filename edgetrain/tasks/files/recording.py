@@ -39,6 +39,8 @@ READERS: Final = {
     "safetensors.numpy": ("safe_open",),
     "safetensors.tensorflow": ("safe_open",),
 }
+#: Audit events that do not matter, and that Keras causes all the time.
+FREQUENT: Final = frozenset(("builtins.id", "object.__getattr__", "object.__setattr__", "sys._getframe"))
 WRITING: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 UNSEEDED: Final = "draws random numbers without a seed"
 
@@ -110,12 +112,17 @@ class Recording:
         """Pass on what the task's code has caused, and not what the listeners themselves do."""
         if self._stack is None or self.obstacle is not None or getattr(self._busy, "is_set", False):
             return
-        self._busy.is_set = True
-        try:
+        with self._unheard():
             if threading.current_thread().name != THREAD and not _is_silent():
                 listener(*arguments, **keywords)
+
+    @contextmanager
+    def _unheard(self) -> Iterator[None]:
+        before, self._busy.is_set = getattr(self._busy, "is_set", False), True
+        try:
+            yield
         finally:
-            self._busy.is_set = False
+            self._busy.is_set = before
 
     # --- Python's events
 
@@ -138,11 +145,15 @@ class Recording:
             self._executed(code)
 
     def _executed(self, code: CodeType) -> None:
+        """Check the user's code. Its file counts also if a library has imported it. Mere text may be a library's own."""
+        is_text = code.co_filename.startswith("<")
+        if is_text and _is_silent():
+            return
         for name in names_in(code):
-            if code.co_filename.startswith("<"):  # text, which a library may have written
-                self._report(self._give_up, f"uses `{name}`")
-            else:
-                self._give_up(f"uses `{name}`")
+            self._give_up(f"uses `{name}`")
+        if not is_text:
+            with self._unheard():
+                self._used("content", code.co_filename)
 
     def _is_users(self, file: str) -> bool:
         return file == str(self.file) or not is_installed(file)
@@ -170,12 +181,14 @@ class Recording:
 
     # --- functions without events
 
-    def _watch(self, owner: Any, name: str, listener: Callable[..., None]) -> None:
-        """Report the calls of a function or a method until the block ends."""
+    def _watch(
+        self, owner: Any, name: str, listener: Callable[..., None], only: Callable[..., bool] | None = None
+    ) -> None:
+        """Report the calls of a function or a method until the block ends; `only` those for whose arguments this returns True."""
         if self._stack is not None and (owner, name) not in self._replaced:
             self._replaced.add((owner, name))
             function = getattr(owner, name)
-            watched = _Watched(function, partial(self._report, listener))
+            watched = _Watched(function, partial(self._report, listener), only)
             self._stack.callback(setattr, owner, name, function)
             setattr(
                 owner, name, (lambda *args, **kwargs: watched(*args, **kwargs)) if isinstance(owner, type) else watched
@@ -207,7 +220,7 @@ class Recording:
             from edgetrain.tasks.tensorflow_internals import outside_accesses
 
             for owner, name, is_access in outside_accesses():
-                self._watch(owner, name, partial(self._of_tensorflow, is_access))
+                self._watch(owner, name, self._of_tensorflow, is_access)
 
     def _probed(self, path: Any = None, *_more: Any, dir_fd: int | None = None, **_named: Any) -> None:
         if dir_fd is not None:
@@ -246,9 +259,8 @@ class Recording:
         is_writing = skipped and named.get("mode", mode) not in (None, "r")
         (self._written if is_writing else self._read)(named.get("name") or named.get("filename") or file)
 
-    def _of_tensorflow(self, is_access: Callable[..., bool], /, *arguments: Any, **_named: Any) -> None:
-        if is_access(*arguments):
-            self._give_up("reads files or the clock with TensorFlow")
+    def _of_tensorflow(self, /, *_arguments: Any, **_named: Any) -> None:
+        self._give_up("reads files or the clock with TensorFlow")
 
     # --- modules
 
@@ -263,10 +275,12 @@ class Recording:
         level: int = 0,
     ) -> ModuleType:
         """Import as Python does. Record an import by the user's code, and watch the libraries that an import has added."""
-        caller, before = next(_frames()), len(sys.modules)
-        is_users = self._is_users(caller.f_code.co_filename)
+        caller, before = next(_frames()).f_code, len(sys.modules)
+        is_users = self._is_users(caller.co_filename)
+        if not is_users and caller.co_name == "<module>":  # a library is being imported
+            return load(name, globals, locals, fromlist, level)
         package = (globals or {}).get("__package__")
-        if is_new := not level and name not in sys.modules:
+        if self._unseeded:
             self._report(self._check_generators)
         if not is_users or (level and not package):
             module = load(name, globals, locals, fromlist, level)
@@ -278,10 +292,13 @@ class Recording:
             finally:
                 self._report(self._imported, full, fromlist or ())
         if len(sys.modules) != before:
-            self._report(self._watch_libraries)
-        if is_new and not self._is_own(module):  # Keras draws numbers while it is imported
-            self._report(lambda: self._note_generators([*self._unseeded]))
+            self._report(self._loaded, module)
         return module
+
+    def _loaded(self, module: ModuleType) -> None:
+        self._watch_libraries()
+        if not self._is_own(module):  # Keras draws numbers while it is imported
+            self._note_generators([*self._unseeded])
 
     def _importing(self, name: str, members: Sequence[str]) -> None:
         """Record the places where a module is looked for, so that a new file in one of them is noticed."""
@@ -328,11 +345,14 @@ class Recording:
 class _Watched:
     """A function that reports its calls. Like one in C, it does not become a method in a class."""
 
-    def __init__(self, function: Callable[..., Any], report: Callable[..., None]) -> None:
-        self._function, self._report = function, report
+    def __init__(
+        self, function: Callable[..., Any], report: Callable[..., None], only: Callable[..., bool] | None
+    ) -> None:
+        self._function, self._report, self._only = function, report, only
 
     def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
-        self._report(*arguments, **keywords)
+        if self._only is None or self._only(*arguments):
+            self._report(*arguments, **keywords)
         return self._function(*arguments, **keywords)
 
     def __getattr__(self, name: str) -> Any:
@@ -345,8 +365,9 @@ def _listeners() -> list[Callable[[str, tuple[Any, ...]], None]]:
     listeners: list[Callable[[str, tuple[Any, ...]], None]] = []
 
     def hook(event: str, arguments: tuple[Any, ...]) -> None:
-        for listener in listeners:
-            listener(event, arguments)
+        if listeners and event not in FREQUENT:
+            for listener in listeners:
+                listener(event, arguments)
 
     sys.addaudithook(hook)
     return listeners

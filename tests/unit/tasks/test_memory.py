@@ -15,7 +15,7 @@ from edgetrain.errors import TaskInvalid
 from edgetrain.sdk.tasks.settings import settings_of
 from edgetrain.tables import Category, Columns, Date, Number
 from edgetrain.tasks.compiler import building
-from edgetrain.tasks.files import beside, memory, observations, stand_ins, without_keras
+from edgetrain.tasks.files import beside, memory, observations, recording, stand_ins, without_keras
 from edgetrain.tasks.files.loading import _run
 from edgetrain.tasks.files.memory import forget, note_obstacle, recall, recorded, remember
 from edgetrain.tasks.files.plain_values import text_of, value_of
@@ -86,6 +86,10 @@ DEPENDENCIES = {
     "a module on an added path": (
         "import sys; sys.path.append('lib'); import afar; sys.path.pop()",
         lambda n, _: write("lib/afar.py", "#" * n),
+    ),
+    "a module that a library imports": (
+        "import logging.config; logging.config.BaseConfigurator({}).resolve('afar')",
+        lambda n, _: write("first/afar.py", "#" * n),
     ),
     "a module that shadows": ("import sizes", lambda n, _: write("sizes.py" if n == 1 else "first/sizes.py")),
     "a package that shadows": ("import sizes", lambda n, _: write("sizes.py" if n == 1 else "sizes/__init__.py")),
@@ -164,6 +168,15 @@ def test_other_changes_do_not_count(file, monkeypatch):
 def test_what_cannot_be_recorded_is_not_remembered(file, source, obstacle):
     assert execute(file, source) == [f"Every run builds the model of net.py again, because its code {obstacle}."]
     assert recall(file, "topic") is None
+
+
+def test_numbers_that_a_library_draws_while_it_is_imported_do_not_count(file, monkeypatch):
+    write("first/parts/__init__.py")
+    write("first/parts/late.py", "import random; random.random()")
+    installed = (*observations._installations(), str(file.parent / "first"))
+    monkeypatch.setattr(observations, "_installations", lambda: installed)
+    monkeypatch.setattr(recording, "MODULES", {"parts"})
+    assert execute(file, "import parts; from parts import late") == []
 
 
 def test_a_file_that_changes_during_the_build_is_not_remembered(file):
