@@ -28,7 +28,7 @@ static inline Piece whole(long count) { return (Piece){0, 0, count, 0, 1}; }
    suit two, four and six threads, and give each thread the same examples in all layers. */
 static inline long pieces_of(const Network *net, long count, double work, double smallest) {
     const double worth = work * net->about.magnified / (smallest > GRAIN ? smallest : GRAIN);
-    const long pieces = least(count, worth >= 36 ? MOST_PIECES : worth >= 16 ? 8 : worth >= 4 ? 4 : worth >= 2 ? 2 : 1);
+    const long pieces = least(count, worth >= 60 ? MOST_PIECES : worth >= 24 ? 8 : worth >= 4 ? 4 : worth >= 2 ? 2 : 1);
     return pieces >= 4 ? pieces / 4 * 4 : pieces >= 2 ? 2 : 1;
 }
 /* The same for a loop over `numbers` numbers of each item. */

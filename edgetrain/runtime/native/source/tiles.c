@@ -87,22 +87,24 @@ INLINE void fetch_ahead(const Tiles *t, const int M, long tile, const float *x) 
 }
 
 INLINE void tiles_up(const int T, const float *P, const int K, const int M, const Tiles *t, const float *x, Transformed v) {
+    const long C = t->channels;
     for (long tile = 0; tile < t->count; tile++) {
         const Square s = square_of(t, M, t->first + tile);
         float *to = v.at + tile * v.row;
-        if (t->channels == s.column) fetch_ahead(t, M, t->first + tile, x);
-        if (is_whole(K, s)) for (long c = 0; c < t->channels; c += L) square_up(T, P, K, 1, x + c, s, to + c, v.apart);
-        else for (long c = 0; c < t->channels; c += L) square_up(T, P, K, 0, x + c, s, to + c, v.apart);
+        if (C == s.column) fetch_ahead(t, M, t->first + tile, x);
+        if (is_whole(K, s)) for (long c = 0; c < C; c += L) square_up(T, P, K, 1, x + c, s, to + c, v.apart);
+        else for (long c = 0; c < C; c += L) square_up(T, P, K, 0, x + c, s, to + c, v.apart);
     }
 }
 INLINE void tiles_down(const int T, const float *P, const int K, const int M, const Tiles *t, Transformed v, const float *bias, float *y, const int add) {
+    const long C = t->channels;
     for (long tile = 0; tile < t->count; tile++) {
         const Square s = square_of(t, M, t->first + tile);
         const float *from = v.at + tile * v.row;
-        for (long c = 0; c < t->channels; c += L) {
+        for (long c = 0; c < C; c += L) {
             const vf shift = bias ? V(bias + c) : ZERO;
-            if (is_whole(K, s) && t->channels - c >= L) square_down(T, P, K, 1, from + c, v.apart, shift, y + c, s, L, add);
-            else square_down(T, P, K, 0, from + c, v.apart, shift, y + c, s, t->channels - c, add);
+            if (is_whole(K, s) && C - c >= L) square_down(T, P, K, 1, from + c, v.apart, shift, y + c, s, L, add);
+            else square_down(T, P, K, 0, from + c, v.apart, shift, y + c, s, C - c, add);
         }
     }
 }
@@ -115,7 +117,11 @@ INLINE void tiles_down(const int T, const float *P, const int K, const int M, co
         EACH_FILTER(R) square_up(T, G_##R##_##T, R, 1, w.at + r * w.row + n, s, u.at + r * u.row + n, u.apart);                  \
     }                                                                                                                            \
     static void filters_down_##R##_##T(Transformed u, Filters w, int add) {                                                      \
-        EACH_FILTER(R) square_down(T, G_##R##_##T, R, 0, u.at + r * u.row + n, u.apart, ZERO, w.at + r * w.row + n, s, w.columns - n, add); \
+        EACH_FILTER(R) {                                                                                                         \
+            const float *from = u.at + r * u.row + n;                                                                            \
+            if (!add && w.columns - n >= L) square_down(T, G_##R##_##T, R, 1, from, u.apart, ZERO, w.at + r * w.row + n, s, L, 0); \
+            else square_down(T, G_##R##_##T, R, 0, from, u.apart, ZERO, w.at + r * w.row + n, s, w.columns - n, add);            \
+        }                                                                                                                        \
     }                                                                                                                            \
     static void images_up_##R##_##T(const Tiles *t, const float *x, Transformed v) { tiles_up(T, B_##R##_##T, T, T + 1 - R, t, x, v); } \
     static void images_down_##R##_##T(const Tiles *t, Transformed v, float *dx) { tiles_down(T, B_##R##_##T, T, T + 1 - R, t, v, 0, dx, 1); } \
