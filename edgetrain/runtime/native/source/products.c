@@ -67,6 +67,7 @@ typedef void Tiles(Block *block, long m, long count);
 #define NAME(MR, NR) tiles_##MR##_##NR,
 #define EACH(F, NR) F(1, NR) F(2, NR) F(3, NR) F(4, NR) F(5, NR) F(6, NR) F(7, NR) F(8, NR)
 EACH(DEFINE, 1) EACH(DEFINE, 2) EACH(DEFINE, 3) EACH(DEFINE, 4)
+static const int HEIGHTS[4] = {HEIGHT(1), HEIGHT(2), HEIGHT(3), HEIGHT(4)};
 static Tiles *const TILES[4][TALLEST] = {{EACH(NAME, 1)}, {EACH(NAME, 2)}, {EACH(NAME, 3)}, {EACH(NAME, 4)}};
 
 void turn(float *to, long to_step, const float *from, long from_step, long rows, long columns) {
@@ -115,9 +116,9 @@ void multiply_region(const Product *p, Region region, const float *ahead, long f
             block.depths = offsets(p->a_depth, k, block.depth, depths);
             block.a = p->a + origin(p->a_rows, m) + origin(p->a_depth, k);
             block.add = p->add || k;
-            for (long n = region.left; n < region.right; n += widest * L) {
+            for (long n = region.left, count = 0, low = 0, higher = 0; n < region.right; n += widest * L) {
                 const long columns = least(widest * L, p->columns - n), width = parts_of(columns, L);
-                const long count = parts_of(height, HEIGHT(width)), low = height / count, higher = height % count;
+                if (n == region.left || width < widest) count = parts_of(height, HEIGHTS[width - 1]), low = height / count, higher = height % count;
                 const int is_scattered = p->b_step > width * L && count > 1 && block.depth * p->b_step > PANEL / 2;
                 block.b = (float *)panel, block.b_step = width * L;
                 if (p->b_packed) block.b = p->b + n * padded(p->depth) + k * width * L;

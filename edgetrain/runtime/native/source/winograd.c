@@ -15,7 +15,7 @@
 #include "vectors.h"
 
 enum { WHOLE = 64 * 128, BLOCK_ROWS = 32, BLOCK_COLUMNS = 64 }; /* channels times filters of a small kernel; those of a block */
-enum { CACHED = 96 * 1024, FEWEST_TILES = 24, MOST_TILES = 128 }; /* floats of the tiles that are multiplied together; their number */
+enum { CACHED = 128 * 1024, FEWEST_TILES = 40, MOST_TILES = 128 }; /* floats of the tiles that are multiplied together; their number */
 enum { GROUP = 40 * 1024 };                                      /* sums of the examples that are finished together */
 enum { TILES_OF_PIECE = 20 };                                    /* the fewest: each piece transforms its gradient of the kernel */
 enum { TILE_COST = 6, FILTER_COST = 6 };                         /* of transforming a vector, in multiplications */
@@ -80,8 +80,9 @@ static Work work_in(const Network *net, const Node *node, Rooms *rooms, int is_b
     Work w = {.method = m, .elements = E, .each = tiles_in(s, m)};
     w.in = (Tiles){s->in, s->window.top, s->window.left, parts_of(s->computed.height, gives), parts_of(s->computed.width, gives), 0, 0, C};
     w.out = (Tiles){s->computed, 0, 0, w.in.down, w.in.right, 0, 0, N};
-    w.group = is_whole(s) ? least(batch, most(1, most(wanted / w.each, GROUP / size_of(s->computed)))) : batch;
-    w.at_once = least(w.group * w.each, wanted);
+    const long pieces = pieces_in(net, s, m, (int)batch), cached = most(1, most(wanted / w.each, GROUP / size_of(s->computed)));
+    w.group = is_whole(s) ? even_part(parts_of(batch, pieces), cached) : batch;
+    w.at_once = even_part(w.group * w.each, wanted);
     w.results = is_whole(s) ? results_in(net, node, w.group, rooms) : batch_results_in(net, node, rooms);
     if (!is_backward) {
         w.tiles = transformed_in(is_whole(s) ? local : shared, E, w.at_once, C), w.products = transformed_in(local, E, w.at_once, columns);
@@ -92,7 +93,7 @@ static Work work_in(const Network *net, const Node *node, Rooms *rooms, int is_b
     w.tiles_due = is_whole(s) ? w.tiles : transformed_in(local, E, w.at_once, rows);
     w.change = transformed_in(local, E, rows, columns), w.turned = transformed_in(for_kernel, E, columns, rows);
     w.turned_kernel = floats(local, m->kernel * m->kernel * padded(columns) * padded(rows));
-    w.kernel_change = terms_in(net, shared, m->kernel * m->kernel * C * N, pieces_in(net, s, m, (int)batch));
+    w.kernel_change = terms_in(net, shared, m->kernel * m->kernel * C * N, pieces);
     return w;
 }
 static Work forward_work(const Pass *pass, Piece piece) { return work_in(pass->net, pass->node, ROOMS(pass->net, pass->node, piece.thread), 0); }
