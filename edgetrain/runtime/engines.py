@@ -33,6 +33,14 @@ class Engine(Protocol):
         """Return a view of a weight. Use it only within one statement: LiteRT refuses to run while a view exists."""
         ...
 
+    def set_weights(self, weights: Sequence[Float32]) -> None:
+        """Overwrite all weights."""
+        ...
+
+    def copied_weights(self) -> list[Float32]:
+        """Return a copy of each weight."""
+        ...
+
     def gradient(self, place: int) -> Float32:
         """Return a view of a weight's gradient after the last step; the same restriction applies."""
         ...

@@ -87,6 +87,15 @@ class LiteRTEngine:
         """See `Engine`."""
         return self._pairs[place][0]()
 
+    def set_weights(self, weights: Sequence[Float32]) -> None:
+        """See `Engine`."""
+        for place, array in enumerate(weights):
+            self.weight(place)[...] = array
+
+    def copied_weights(self) -> list[Float32]:
+        """See `Engine`."""
+        return [self.weight(place).copy() for place in range(len(self._pairs))]
+
     def gradient(self, place: int) -> Float32:
         """See `Engine`."""
         return self._pairs[place][1]()

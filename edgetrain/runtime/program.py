@@ -161,7 +161,7 @@ class TrainingProgram:
         weighting = self._weighting(x, y, given, is_training=True)
         weigh = None if weighting is None else weighting.of if noisy is None else weighting.of_each
         start = self._checked_weights(base)
-        self._set_weights(start)
+        self._engine.set_weights(start)
         rule = self._rule(settings, optimizer or self.optimizer_for(settings), start, correction or Correction())
         self._draws = (draws or np.random.default_rng(0)) if noisy is None else secret_draws()
         planned, examples_of = self._examples(x, y, settings, planned)
@@ -180,7 +180,7 @@ class TrainingProgram:
                 else:
                     self._engine.private_step(batch, noisy, learning_rate, self._draws)
                 self._project()
-        weights = {tensor.name: self._engine.weight(i).copy() for i, tensor in enumerate(self.spec.weights)}
+        weights = dict(zip((tensor.name for tensor in self.spec.weights), self._engine.copied_weights(), strict=True))
         return Outcome(weights, total / examples if examples else None, steps, stopped)
 
     def optimizer_for(self, settings: ClientSettings) -> Optimizer | None:
@@ -194,7 +194,7 @@ class TrainingProgram:
             DataInvalid: see `train`.
         """
         y = self._checked(x, y)
-        self._set_weights(self._checked_weights(weights))
+        self._engine.set_weights(self._checked_weights(weights))
         seen = self._features.of(x)
         step, total = self.spec.program_batch, 0.0
         if (weighting := self._weighting(x, y, None, is_training=False)) is not None:
@@ -312,10 +312,6 @@ class TrainingProgram:
         )
 
     # --- checks -----------------------------------------------------------------------------------------------
-
-    def _set_weights(self, weights: Sequence[Float32]) -> None:
-        for i, array in enumerate(weights):
-            self._engine.weight(i)[...] = array
 
     def _checked_weights(self, weights: Mapping[str, Float32]) -> list[Float32]:
         """Return the weights in the program's order."""

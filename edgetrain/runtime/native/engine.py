@@ -26,6 +26,8 @@ Array = npt.NDArray[Any]
 #: Inference takes more examples at once than a step, up to this many, if all their results fit into this many numbers.
 MOST_INFERRED: Final = 96
 CACHED_NUMBERS: Final = 1 << 17
+#: Threads share the copying of an array with this many numbers.
+COPIED_IN_THREADS: Final = 1 << 16
 
 
 class NativeEngine:
@@ -79,6 +81,15 @@ class NativeEngine:
     def weight(self, place: int) -> Float32:
         """See `Engine`."""
         return self._weights[place]
+
+    def set_weights(self, weights: Sequence[Float32]) -> None:
+        """See `Engine`."""
+        for own, new in zip(self._weights, weights, strict=True):
+            self._copy(own, new)
+
+    def copied_weights(self) -> list[Float32]:
+        """See `Engine`."""
+        return [self._copy(np.empty_like(own), own) for own in self._weights]
 
     def gradient(self, place: int) -> Float32:
         """See `Engine`."""
@@ -144,12 +155,11 @@ class NativeEngine:
 
     def infer(self, weights: Sequence[Float32], x: Array) -> Float32:
         """See `Engine`."""
-        for own, new in zip(self._weights, weights, strict=True):
-            own[...] = new
+        self.set_weights(weights)
         answers = np.empty((len(x), *self._answer.shape[1:]), np.float32)
         for begin in range(0, len(x), self._room):
             part = x[begin : begin + self._room]
-            self._x[: len(part)] = part
+            self._copy(self._x[: len(part)], part)
             self._library.network_answer(self._at, len(part))
             answers[begin : begin + len(part)] = self._answer[: len(part)]
         self._check_ids()
@@ -184,13 +194,26 @@ class NativeEngine:
     def _fill(self, x: Array, y: Mapping[str, Array], draws: np.random.Generator) -> int:
         """Write the examples, and return their number. Random numbers are drawn for a whole batch, as for LiteRT."""
         count = len(x)
-        self._x[:count] = x
+        self._copy(self._x[:count], x)
         self._y[:count] = y[self._label].reshape(count, -1)
         if self._factors.size:
             self._factors[:count] = y[SAMPLE_WEIGHT].reshape(count, -1)
         if self._noise.size:
             fill_uniform(self._library, draws, self._noise, self._about.threads)
         return count
+
+    def _copy(self, to: Float32, given: Array) -> Float32:
+        """Do `to[...] = given` for a contiguous array, and return it."""
+        if (
+            to.size >= COPIED_IN_THREADS
+            and self._about.threads > 1
+            and (given.shape, given.dtype, given.flags.c_contiguous) == (to.shape, to.dtype, True)
+            and not np.may_share_memory(to, given)
+        ):
+            self._library.network_move(self._at, to.ctypes.data, given.ctypes.data, to.size)
+        else:
+            to[...] = given
+        return to
 
     def _learn(self, count: int, mode: int, rate: float, share: float = 1.0) -> float:
         loss: float = self._library.network_learn(self._at, count, mode, rate, share)

@@ -57,6 +57,7 @@ class Library:
         self.network_splits = function("network_splits", whole, pointer, small)
         self.network_answer = function("network_answer", None, pointer, small)
         self.network_learn = function("network_learn", number, pointer, small, small, single, single)
+        self.network_move = function("network_move", None, pointer, pointer, pointer, whole)
         self.network_update = function("network_update", None, pointer)
         self.network_had_unknown_id = function("network_had_unknown_id", small, pointer)
         self.private_needs_copies = function("private_needs_copies", small, pointer)

@@ -19,10 +19,16 @@ static inline void repeat(float *table, long channels, long period) {
     for (long filled = channels; filled < period; filled *= 2) memcpy(table + filled, table, 4 * least(filled, period - filled));
 }
 
-/* Loop over the vectors from `begin` to `end` of an array: `i` is the index in it, `j` that in a table, and `left` is for `get` and `put`. */
-#define EACH_VECTOR(begin, end, period)                                                                                          \
-    for (long base = (begin); base < (end); base += (period))                                                                    \
-        for (long i = base, j = 0, left = least((period), (end) - base); left > 0; i += L, j += L, left -= L)
+/* Run statements for the vectors from `begin` to `end` of an array: `i` is the index in it, `j` that in a table, and `left` is for `get`
+   and `put`. They are compiled twice, so that whole vectors need no masks. */
+#define EACH_VECTOR(begin, end, period, ...)                                                                                     \
+    for (long base = (begin), stop = (end), stride = (period); base < stop; base += stride) {                                    \
+        const long length = least(stride, stop - base);                                                                          \
+        long i = base, j = 0;                                                                                                    \
+        for (const long left = L; j + L <= length; i += L, j += L) { __VA_ARGS__; }                                              \
+        const long left = length - j;                                                                                            \
+        if (left) { __VA_ARGS__; }                                                                                               \
+    }
 
 /* A sum for each channel. Loops add to `part`, and call `fold` after at most FOLDED periods, before float32 loses digits. */
 typedef struct { long channels, period; float *part; double *total; } Sums;

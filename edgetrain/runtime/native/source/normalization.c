@@ -59,11 +59,11 @@ static void begin_sums(const Moments m, const float *centre) {
 static void add_moments(const Moments m, const float *x, long count) {
     const long period = m.first.period;
     for (long begin = 0; begin < count; begin += FOLDED * period) {
-        EACH_VECTOR(begin, least(count, begin + FOLDED * period), period) {
+        EACH_VECTOR(begin, least(count, begin + FOLDED * period), period, {
             const vf away = kept(lanes(left), V(x + i) - V(m.centre + j));
             V(m.first.part + j) += away;
             V(m.second.part + j) += away * away;
-        }
+        })
         fold(m.first), fold(m.second);
     }
 }
@@ -102,11 +102,11 @@ static void normalize(const Network *net, const Node *node, const Work w, long b
     float *y = node->result;
     for (long from = begin, to; from < begin + count; from = to) {
         to = least(begin + count, from + 16 * w.period);
-        EACH_VECTOR(from, to, w.period) {
+        EACH_VECTOR(from, to, w.period, {
             vf value = (V(x + i) - V(w.centre + j)) * V(w.gain + j) + V(w.shift + j);
             if (residual) value += V(residual + i);
             put(y + i, is_ramp ? ramp(value, leak, cap) : value, left);
-        }
+        })
         if (is_curved(s)) activate(net, node, y + from, from, to - from);
     }
 }
@@ -121,13 +121,13 @@ static void reduce(const Node *node, const Work w, long span, Due residual, long
     float *due = node->due;
     begin_sums(m, w.means + span * w.channels);
     for (long from = begin; from < begin + count; from += FOLDED * w.period) {
-        EACH_VECTOR(from, least(begin + count, from + FOLDED * w.period), w.period) {
+        EACH_VECTOR(from, least(begin + count, from + FOLDED * w.period), w.period, {
             vf g = V(due + i);
             if (is_ramp || slopes) put(due + i, g = is_ramp ? before_ramp(g, V(y + i), leak, cap) : g * V(slopes + i), left);
             if (residual.at) give(residual.at + i, g, left, residual.add);
             V(m.first.part + j) += kept(lanes(left), g);
             V(m.second.part + j) += kept(lanes(left), g * (V(x + i) - V(m.centre + j)));
-        }
+        })
         fold(m.first), fold(m.second);
     }
     round_totals(m.first, first), round_totals(m.second, second);
@@ -153,8 +153,8 @@ INLINE void backward_tables(const float *gamma, const Work w, long members, long
 
 static void propagate(const Node *node, const Work w, const float *centre, Due dx, long begin, long count) {
     const float *x = node->from[0]->result, *g = node->due;
-    EACH_VECTOR(begin, begin + count, w.period)
-        give(dx.at + i, V(w.gain + j) * V(g + i) + V(w.bend + j) * (V(x + i) - V(centre + j)) + V(w.shift + j), left, dx.add);
+    EACH_VECTOR(begin, begin + count, w.period,
+                give(dx.at + i, V(w.gain + j) * V(g + i) + V(w.bend + j) * (V(x + i) - V(centre + j)) + V(w.shift + j), left, dx.add))
 }
 
 static Pass backward_pass(Network *net, Node *node) {

@@ -1,8 +1,10 @@
 /* Run a network's steps forward and backward. Results are reproducible on one type of processor. */
 #include "passes.h"
+#include <string.h>
 #include "linkage.h"
 #include "losses.h"
 #include "network.h"
+#include "pieces.h"
 #include "subnormals.h"
 #include "updates.h"
 
@@ -46,6 +48,18 @@ void PUBLIC(network_update)(Network *net) {
     const unsigned before = flush_subnormals();
     update_all(net);
     restore_subnormals(before);
+}
+
+typedef struct { float *to; const float *from; } Copy;
+
+static void copy_piece(const Pass *pass, Piece piece) {
+    const Copy *c = pass->more;
+    memcpy(c->to + piece.first, c->from + piece.first, 4 * piece.count);
+}
+
+/* Copy numbers between arrays that do not overlap, on the network's threads. */
+void PUBLIC(network_move)(Network *net, float *to, const float *from, int64_t count) {
+    split(&(Pass){.net = net, .more = &(Copy){to, from}}, copy_piece, count, pieces_for(net, count, 1));
 }
 
 /* Return 1 if an embedding got an id without a row since the last call. */

@@ -40,7 +40,7 @@ static void add_to_bias(const Results *r, const float *due, long size, Piece pie
     const Sums sums = r->bias_sums;
     if (first == piece.first) clear(sums);
     for (long begin = 0; begin < size; begin += FOLDED * sums.period) {
-        EACH_VECTOR(begin, least(size, begin + FOLDED * sums.period), sums.period) V(sums.part + j) += get(due + i, left);
+        EACH_VECTOR(begin, least(size, begin + FOLDED * sums.period), sums.period, V(sums.part + j) += get(due + i, left))
         fold(sums);
     }
     if (first + count < piece.first + piece.count) return;
