@@ -75,12 +75,13 @@ static void clip(const Network *net, long row, const Network *original, long b, 
         else if (net != original) memcpy(to.x + b * K, f.x + row * K, 4 * K);
     }
     if (isfinite(sum)) EACH_STORED {
-        const Weight *w = &net->about.weights[weight];
-        const long place = place_of(net, weight);
-        for (long i = 0; i < w->size; i += L) {
-            const vi value = __builtin_convertvector(get(w->gradient + i, w->size - i) * scale, vi);
-            if (is_helper) *(wholes *)(net->clipped + place + i) += value; /* surplus lanes add zeros */
-            else add_whole(c->total + place + i, value, w->size - i);
+        const Weight w = net->about.weights[weight];
+        int64_t *total = c->total + place_of(net, weight);
+        int32_t *share = is_helper ? net->clipped + place_of(net, weight) : 0;
+        for (long i = 0; i < w.size; i += L) {
+            const vi value = __builtin_convertvector(get(w.gradient + i, w.size - i) * scale, vi);
+            if (share) *(wholes *)(share + i) += value; /* surplus lanes add zeros */
+            else add_whole(total + i, value, w.size - i);
         }
     }
 }
@@ -111,7 +112,7 @@ static void collect(const Pass *pass, Piece piece) {
     EACH_STRETCH(s, net, piece) EACH_STORED for (int thread = 1; weight == s.weight && thread < least(net->about.threads, c->count); thread++) {
         int64_t *restrict total = c->total + s.before + s.begin;
         int32_t *restrict share = net->copies[thread]->clipped + s.before + s.begin;
-        for (long i = 0; i < s.count; i++) total[i] += share[i], share[i] = 0;
+        for (long i = 0, count = s.count; i < count; i++) total[i] += share[i], share[i] = 0;
     }
 }
 
@@ -191,8 +192,9 @@ static void convert(const Pass *pass, Piece piece) {
     EACH_STRETCH(s, pass->net, piece) for (long begin = s.begin; begin < s.begin + s.count; begin += CONVERTED) {
         const Weight *w = &pass->net->about.weights[s.weight];
         const long count = least(CONVERTED, s.begin + s.count - begin);
+        const int64_t *total = given.total + s.before + begin;
         float *gradient = rule->longest > 0 ? w->gradient + begin : block;
-        for (long i = 0; i < count; i++) gradient[i] = (float)((double)given.total[s.before + begin + i] * given.unit);
+        for (long i = 0; i < count; i++) gradient[i] = (float)((double)total[i] * given.unit);
         if (gradient == block) update(rule, w, begin, count, gradient);
     }
 }
