@@ -74,22 +74,25 @@ INLINE void draw(const Tables *tables, Stream *stream, Reserve *reserve, int64_t
     }
 }
 
+/* Draw a section's numbers. Inlined, its loops run out of registers. */
+static __attribute__((noinline)) void draw_section(const Tables *tables, const uint8_t *key, uint64_t section, int64_t *out, int64_t count) {
+    Stream stream = {.block = section << SECTION_BITS};
+    Reserve reserve;
+    memcpy(stream.key, key, sizeof stream.key);
+    reserve.count = 0;
+    for (int64_t begin = 0; begin < count; begin += BATCH) {
+        const int size = count - begin < BATCH ? (int)(count - begin) : BATCH;
+        if (tables->shift > SPARE_BITS + 16) draw(tables, &stream, &reserve, out + begin, size, 1);
+        else draw(tables, &stream, &reserve, out + begin, size, 0);
+    }
+}
+
 typedef struct { const Tables *tables; const uint8_t *key; int64_t *out, count; } Noise;
 
 static void draw_sections(const void *given, Piece piece) {
     const Noise *noise = given;
-    for (long section = piece.first; section < piece.first + piece.count; section++) {
-        const int64_t end = least(noise->count, (section + 1) * SECTION);
-        Stream stream = {.block = (uint64_t)section << SECTION_BITS};
-        Reserve reserve;
-        memcpy(stream.key, noise->key, sizeof stream.key);
-        reserve.count = 0;
-        for (int64_t begin = section * SECTION; begin < end; begin += BATCH) {
-            const int size = (int)least(BATCH, end - begin);
-            if (noise->tables->shift > SPARE_BITS + 16) draw(noise->tables, &stream, &reserve, noise->out + begin, size, 1);
-            else draw(noise->tables, &stream, &reserve, noise->out + begin, size, 0);
-        }
-    }
+    for (long i = piece.first; i < piece.first + piece.count; i++)
+        draw_section(noise->tables, noise->key, i, noise->out + i * SECTION, least(SECTION, noise->count - i * SECTION));
 }
 
 /* Overwrite `out` with the noise of a key of 32 bytes. */
