@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from edgetrain.errors import DataInvalid
-from edgetrain.runtime.native.engine import NativeEngine
+from edgetrain.runtime.native.engine import COPIED_IN_THREADS, NativeEngine
 from edgetrain.runtime.native.layout import laid_out
 from edgetrain.tasks.compiler.variables import program_weights
 from tests.unit.engines import cases, crews, reference
@@ -66,6 +66,18 @@ def test_only_large_work_is_split(library):
         alone, engine = (NativeEngine(library, case.spec, threads=threads) for threads in (1, 4))
         assert bytes_of(results(engine, case)) == bytes_of(results(alone, case))
         assert (len(unsplit_steps(engine, case.spec)) < len(laid_out(case.spec))) == is_split
+
+
+@pytest.mark.parametrize("convert", [np.asarray, np.asfortranarray, np.float64])
+def test_large_weights_are_copied_in_and_out(convert, library):
+    case = case_for("large kernels", 6)
+    engine, weights = NativeEngine(library, case.spec, threads=3), list(case.weights.values())
+    assert max(weight.size for weight in weights) >= COPIED_IN_THREADS
+    engine.set_weights([convert(weight) for weight in weights])
+    copies = engine.copied_weights()
+    engine.set_weights([-weight for weight in weights])
+    for found, wanted in zip(copies, weights, strict=True):
+        np.testing.assert_array_equal(found, wanted, strict=True)
 
 
 def test_engines_in_several_threads_do_not_disturb_each_other(library):

@@ -1,7 +1,8 @@
 /* Vectors of L floats, written with the compiler's extensions: one source for every processor.
 
    Arrays are packed, [example][height][width][channels], for any number of channels. `V` may read a vector that extends past the end of a
-   row, because every array of a network is followed by SPARE unused floats. `get` and `put` touch only the lanes they are asked for. */
+   row, because every array of a network is followed by SPARE unused floats. Another thread may be writing the surplus lanes, and no
+   result depends on them. `get` and `put` touch only the lanes they are asked for. */
 #ifndef EDGETRAIN_VECTORS
 #define EDGETRAIN_VECTORS
 
