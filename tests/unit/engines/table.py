@@ -566,7 +566,7 @@ PLANNED: dict[str, Entry] = {
     # kernels whose blocks or products threads share, each with a pool, and one with a border
     "large kernels": Entry(
         lambda: tiled(
-            (8, 8), 67, conv(131, 3), layers.MaxPooling2D((1, 2)), conv(35, 3, strides=2), layers.MaxPooling2D((2, 1))
+            (4, 8), 67, conv(131, 3), layers.MaxPooling2D((1, 2)), conv(35, 3, strides=2), layers.MaxPooling2D((2, 1))
         )
     ),
     **{loss: with_loss(loss, "regression", (3,)) for loss in OF_NUMBERS},
