@@ -108,8 +108,9 @@ def _gradient(operation: Operation, *upstream: Tensor) -> list[Tensor | None]:
         ends = [*step.new_states, *(output for output, _ in used), *step.terms]
         given = [*of_states, *of_rows, *map(step.graph.capture, of_sums)]
         derived = tf.gradients(ends, [*step.states, *step.rows, *numbers], given, unconnected_gradients="zero")
-        results = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, numbers)
-    back = Step(step.graph, of_states, [*step.states, *step.rows, *of_rows], *results, is_reversed=not step.is_reversed)
+        earlier, outputs, terms = parts(map(tf.convert_to_tensor, derived), step.states, step.rows, numbers)
+    rows = [*step.states, *step.rows, *of_rows]
+    back = Step(step.graph, of_states, rows, earlier, outputs, terms, is_reversed=not step.is_reversed)
     _, sequences = parts(operation.inputs, step.states, step.rows)
     _, _, states = parts(operation.outputs, step.states, step.outputs[len(step.states) :], step.states)
     of_first, of_sequences, of_numbers = scan(back, of_last, [*states, *sequences, *of_used])
