@@ -151,7 +151,7 @@ def last_operators(model: Any) -> list[str]:
         last = last.layer if type(last.layer) is layers.Dense else last
     # The trace of a whole model also makes the weights of layers that only a call builds, such as those in some cells.
     if len(model.outputs) == 1 and type(last) in ENDS and all(layer.built for layer in layers_within(model)):
-        kinds = _last_operators_of(last, call.input_tensors)
+        kinds = _last_operators_of(last, call.input_tensors[:1])
         if "Placeholder" not in kinds:
             return kinds
 

@@ -151,6 +151,15 @@ def test_an_operator_that_cannot_be_written_is_named():
         convertible(central(model))
 
 
+def test_a_loop_is_named():
+    def along_cells(x):
+        cells = layers.Reshape((-1, 4))(grid := conv(4, strides=4)(x))
+        return conv(6, 1)(layers.Reshape(grid.shape[1:])(layers.SimpleRNN(4, return_sequences=True)(cells)))
+
+    with pytest.raises(UsageError, match=r"because of its operators .*WHILE: expected convolutions"):
+        convertible(central(model_of(along_cells)))
+
+
 def test_a_diverged_model_is_refused():
     network = convertible(squares.files()[keys.MODEL_FILE])
     bias = network.source(network.outputs[1]).inputs[2]

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import tensorflow as tf
 from ai_edge_litert import schema_py_generated as schema
-from keras import layers, ops
+from keras import Input, Sequential, layers, ops
 
 from edgetrain.errors import LayerNotSupported
 from edgetrain.keys import PROGRAM_FILE, TEMPLATE_FILE
@@ -20,6 +20,7 @@ from edgetrain.tasks.compiler.half_precision import operator_of
 from edgetrain.tasks.compiler.keras_loops import KerasLoops
 from edgetrain.tasks.compiler.preparing import prepared
 from edgetrain.tasks.files.loading import task_of_model
+from edgetrain.tasks.models import last_operators
 from tests.slow import slow_except
 from tests.unit.tasks.compiler.differentiating.layer_table import row
 from tests.unit.tasks.compiler.differentiating.recurrent_table import (
@@ -75,6 +76,17 @@ def test_a_build_calls_a_cell_less_often_than_there_are_steps():
     calls = []
     build_program(task_of_model(lambda: row((100, 3), layers.RNN(cell_with(lambda h: calls.append(1) or h))), "series"))
     assert 0 < len(calls) < 30
+
+
+@pytest.mark.slow
+def test_a_label_for_each_word_is_learned_by_its_logits():
+    def tagger():
+        last = layers.TimeDistributed(layers.Dense(4, activation="softmax"))
+        words = layers.Embedding(9, 3, mask_zero=True)
+        return Sequential([Input(SERIES[:1]), words, layers.SimpleRNN(2, return_sequences=True), last])
+
+    assert last_operators(tagger()) == ["Softmax"]
+    assert TEMPLATE_FILE in build_program(task_of_model(tagger, "series")).files
 
 
 def test_keras_runs_a_cell_that_adds_losses_eagerly():
