@@ -81,7 +81,9 @@ def read_network(file: bytes) -> Network:
     network = Network(int(graph.inputs[0]), [], shapes)
     constants, same = network.constants, dict[int, int]()
     for number, tensor in enumerate(graph.tensors):
-        if model.buffers[tensor.buffer].data is not None:
+        if 0 in shapes[number]:  # such as the shape of a scalar, which LiteRT does not return
+            constants[number] = np.zeros(shapes[number], np.int32)
+        elif model.buffers[tensor.buffer].data is not None:
             constants[number] = values.get_tensor(number)
     for operator in graph.operators:
         code, outputs = operator_of(model, operator), [*map(int, operator.outputs)]
