@@ -45,7 +45,7 @@ def step_of(program, base, x, y, settings, rows=None) -> np.ndarray:
 
 @pytest.fixture
 def no_noise(monkeypatch):
-    monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, out: out.fill(0))
+    monkeypatch.setattr(private_steps.SecretNoise, "fill", lambda _, out, threads: out.fill(0))
 
 
 @pytest.fixture
