@@ -6,6 +6,7 @@ weights. See J. Appleyard, T. Kočiský, P. Blunsom: "Optimizing Performance of 
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from functools import reduce
 from itertools import compress
 from typing import Final
 
@@ -34,7 +35,7 @@ def with_loops(replacements: Mapping[str, Replacement]) -> Mapping[str, Replacem
         if step is None:
             return again(operation, inputs)
         _, outputs, terms = parts(map(_is_used, operation.outputs), step.states, step.outputs, step.terms)
-        loop = _Loop(step, inputs, every)
+        loop = _Loop(step, inputs, {**every, "AddN": _added})
         return loop.results([*compress(step.outputs, outputs)], [*compress(step.terms, terms)])
 
     every = {**replacements, SCAN: looped}
@@ -158,6 +159,11 @@ class _Loop:
 
     def _copied(self, tensors: Tensors, known: Mapping[str, Tensor]) -> list[Tensor]:
         return copied(tensors, {}, self._replacements, known) if tensors else []
+
+
+def _added(operation: Operation, inputs: Tensors) -> Tensors:  # noqa: ARG001
+    """Add tensors in pairs. LiteRT's fast kernels lack ADD_N, and would stop for it in each step."""
+    return [reduce(tf.add, inputs)]
 
 
 def _is_used(output: Tensor) -> bool:
