@@ -117,7 +117,7 @@ def test_views_are_new_in_each_epoch_and_mosaics_end_early_and_show_only_trainin
     for epoch in (17, 18, 17):
         learner.epoch(epoch)
     assert [list(views.partners) for views, _, _ in calls] == [[0, 2, 3]] * 3 + [[]] * 3 + [[0, 2, 3]] * 3
-    seen = [pictures[some].tobytes() for _, pictures, some in computed]
+    seen = [picture.tobytes() for _, pictures, some in computed for picture in pictures[some]]
     assert (len(set(seen)), seen[6:]) == (6, seen[:3])
 
 
