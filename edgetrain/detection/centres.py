@@ -29,6 +29,16 @@ BOXES: Final = "boxes"
 LOGITS: Final = "logits"
 
 
+def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Return `objects` with zeros after the class of each row that is no object.
+
+    A program computes with these rows, too, and a box outside the picture would make its loss NaN.
+    """
+    cleared = objects.copy()
+    cleared[objects[..., 0] < 0, 1:] = 0
+    return cleared
+
+
 def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> DetectorSpec:
     """Return the `detector.json` of a task whose network has a map of `cells` x `cells` cells."""
     height, width, _ = spec.x.shape

@@ -9,6 +9,8 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.detection.centres import LOSSES as OF_DETECTORS
+from edgetrain.detection.centres import with_zero_padding
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime import signatures
 from edgetrain.runtime.frozen_model import known_causes
@@ -48,7 +50,7 @@ class _Gradients:
         """Write the arguments other than the weights. A batch smaller than the program's is masked."""
         self._fill(signatures.X, x)
         for name, values in y.items():
-            self._fill(name, values)
+            self._fill(name, with_zero_padding(values) if name == "y" and self._spec.loss in OF_DETECTORS else values)
         self._fill(signatures.MASK, np.ones(len(x), np.float32))
         if self._spec.noise:
             draws.random(dtype=np.float32, out=self._view[signatures.NOISE]())

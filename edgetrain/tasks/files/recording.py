@@ -26,8 +26,9 @@ from edgetrain.tasks.files.observations import LOG_LEVEL, Fact, is_installed, ob
 from edgetrain.tasks.files.recordable import CHANGES, EVENTS, MODULES, names_in
 from edgetrain.tasks.phases import THREAD
 
-#: What these modules open is no input of a task. The modules that it imports are recorded separately, and Keras asks for the free memory.
-SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil)\b")
+#: What these modules open is no input of a task. The modules that it imports are recorded separately, and Keras asks for the free memory,
+#: and a line of progress for the terminal's settings.
+SILENT: Final = re.compile(r"importlib\.(_bootstrap|metadata)|(linecache|tempfile|psutil|edgetrain\.tasks\.phases)\b")
 #: These only look for a task's sources, whose checksum is compared separately.
 FINDING: Final = ("edgetrain.tasks.files.loading", "edgetrain.tasks.files.beside", "edgetrain.text.python_sources")
 #: These draw unseeded numbers only for names.
@@ -357,6 +358,13 @@ class _Watched:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._function, name)
+
+    def __eq__(self, other: object) -> bool:
+        """Equal the function: `shutil` looks for it in sets such as `os.supports_follow_symlinks`."""
+        return bool(self._function == other)
+
+    def __hash__(self) -> int:
+        return hash(self._function)
 
 
 @cache

@@ -12,7 +12,6 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain.errors import EdgetrainError
 from edgetrain.keys import is_id
 from edgetrain.runtime.trainers.calls import seeded
 from edgetrain.tasks.base import Examples, Task
@@ -105,23 +104,34 @@ def _without_keras(task: Task, file: Path) -> Examples | None:
     sources, name = read_sources(file), type(task).__module__
     make_importable(file.parent, sources.keys() - {""})
     variables: dict[str, Any] = {"__name__": name, "__file__": str(file)}
-    statements = tree_of(content_of(sources[""])).body
+    statements = [part for one in tree_of(content_of(sources[""])).body for part in _parts_of(one)]
     futures = [one for one in statements if isinstance(one, ast.ImportFrom) and one.module == "__future__"]
     with _keras_refused():
         with seeded(SEED):
             for statement in statements:
-                with suppress(_KerasNeeded, Exception):
+                with suppress(*FAILURES):
                     code = compile(ast.Module([*futures, statement], []), str(file), "exec", dont_inherit=True)
                     exec(code, variables)  # noqa: S102 (the user's own file)
-        with suppress(_KerasNeeded, EdgetrainError, KeyError), seeded(SEED):
+        with suppress(*FAILURES), seeded(SEED):
             if isinstance(task, ShortTask):
                 return load_examples(task.changed(load=ShortTask.load, _load=staticmethod(variables["load"])))
             return load_examples(variables[type(task).__name__]().changed(**changes_of(task)))
     return None
 
 
+def _parts_of(statement: ast.stmt) -> list[ast.stmt]:
+    """Return a statement, or one for each module of `import keras, numpy`."""
+    if isinstance(statement, ast.Import):
+        return [ast.copy_location(ast.Import([name]), statement) for name in statement.names]
+    return [statement]
+
+
 class _KerasNeeded(BaseException):
     """Ends a statement that imports Keras. The user's code does not catch it."""
+
+
+#: How a part of a file may end without Keras. Some files exit if they cannot import it.
+FAILURES: Final = (_KerasNeeded, Exception, SystemExit)
 
 
 class _Refusing(MetaPathFinder):

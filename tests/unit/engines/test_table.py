@@ -50,6 +50,16 @@ def test_litert_equals_tensorflow(name):
     cases.check(reference.engine(name, "litert"), reference.case(name))
 
 
+@pytest.mark.parametrize("kind", ["native", "litert"])
+def test_the_boxes_of_padding_do_not_count(kind, library):
+    engine, case = reference.engine("regions", kind), reference.case("regions")
+    for padding in (-1, np.nan):
+        batches = {title: {**batch, "y": batch["y"].copy()} for title, batch in case.batches.items()}
+        for batch in batches.values():
+            batch["y"][batch["y"][..., 0] < 0, 1:] = padding
+        cases.check(engine, cases.Case(case.spec, case.weights, batches))
+
+
 def test_the_table_has_all_that_a_plan_can_have():
     models, specs = zip(*map(reference.network, PLANNED), strict=True)
     steps = [step for spec in specs for step in spec.plan]

@@ -14,6 +14,7 @@ from edgetrain.contracts import ClientSettings, Schedule
 from edgetrain.errors import TaskInvalid
 from edgetrain.sdk.tasks.settings import settings_of
 from edgetrain.tables import Category, Columns, Date, Number
+from edgetrain.tasks import phases
 from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files import beside, memory, observations, recording, stand_ins, without_keras
 from edgetrain.tasks.files.loading import _run
@@ -214,6 +215,24 @@ def test_functions_are_as_before_afterwards_also_after_an_error(file):
     assert functions() == before
 
 
+def test_python_knows_what_the_watched_functions_support(file):
+    write("w")
+    Path("link").symlink_to("w")
+    execute(
+        file, "import os, shutil; assert os.stat in os.supports_fd; shutil.copy2('link', 'copy', follow_symlinks=False)"
+    )
+    assert Path("copy").readlink() == Path("w")
+
+
+def test_a_file_does_not_depend_on_how_its_progress_is_shown(file, monkeypatch):
+    monkeypatch.setattr(phases, "QUIET_SECONDS", 0)
+    monkeypatch.setattr(phases, "TICK_SECONDS", 3600)
+    with phases.shown(os.environ.get, "net"):  # the note is the name of a variable
+        execute(file, "import keras")
+    (record,) = memory._place(file, "").parent.iterdir()
+    assert b"Building net" not in record.read_bytes()
+
+
 def test_a_damaged_record_is_ignored_and_no_record_has_a_variables_value(file, monkeypatch, tmp_path):
     monkeypatch.setenv("TOKEN", "a-secret")
     execute(file, "import os; os.environ['TOKEN']")
@@ -297,7 +316,35 @@ def test_a_class_with_its_own_methods_has_no_stand_in(file, monkeypatch):
     assert not is_stand_in(task)
 
 
-@pytest.mark.parametrize(("more", "is_executed"), [("", False), ("scale = 2 * model.count_params()", True)])
+WITH_A_CONSTRUCTOR = """
+from edgetrain.contracts import ClientSettings, TensorSpec
+from edgetrain.tasks.base import Examples, Task
+
+class Mine(Task):
+    name, title, labels, x, preprocessing = "mine", "", ("0", "1", "2"), TensorSpec(name="x", shape=(4,)), {}
+    client = ClientSettings()
+
+    def __init__(self):
+        self.width = model.count_params()
+
+    def models(self):
+        return {"model": lambda: model}
+
+    def load(self):
+        return Examples(*load(), *load())
+"""
+
+
+@pytest.mark.parametrize(
+    ("more", "is_executed"),
+    [
+        ("", False),
+        ("import afar, math\nscale = math.pi", False),
+        ("try: import afar\nexcept: raise SystemExit('install Keras')", False),
+        ("scale = 2 * model.count_params()", True),
+        pytest.param(WITH_A_CONSTRUCTOR, True, id="a constructor that needs Keras"),
+    ],
+)
 def test_own_data_come_without_keras_only_if_they_are_the_same(file, monkeypatch, more, is_executed):
     def loaded():
         executed.clear()
