@@ -3,9 +3,9 @@
 Importing this module imports TensorFlow.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from math import prod
+from math import prod, sqrt
 from typing import Any
 from unittest.mock import patch
 
@@ -83,6 +83,14 @@ def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt
         pictures[:, 0] = rng.integers(0, classes, len(pictures))
         pictures[:, 1:5] = np.sort(rng.uniform(low, high, (len(pictures), 2, 2)), axis=1).reshape(-1, 4)
     return objects
+
+
+def centred_uniform(rng: np.random.Generator, shape: Sequence[int], deviation: float) -> npt.NDArray[np.float32]:
+    """Return uniform numbers with the mean 0 and this standard deviation. Normal ones take several times as long."""
+    numbers = rng.random(shape, np.float32)
+    numbers -= 0.5
+    numbers *= sqrt(12) * deviation
+    return numbers
 
 
 def _unscaled(model: Any, x: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:

@@ -18,6 +18,7 @@ from keras import tree
 from edgetrain.contracts import TaskSpec
 from edgetrain.tasks.compiled.losses import CompiledLoss
 from edgetrain.tasks.compiler.differentiating.noise import constant_noise
+from edgetrain.tasks.compiler.examples import centred_uniform
 from edgetrain.tasks.compiler.keras_loops import KerasLoops
 from edgetrain.tasks.compiler.losses import KerasLoss, keras_loss_of
 from edgetrain.tasks.compiler.variables import program_variables
@@ -91,9 +92,9 @@ class Reference:
         with self._compiled() as losses:
             before = {name: variable.numpy() for name, variable in self._variables.items()}
             if nudge is not None:
-                x = np.where(x == np.rint(x), x, x * (1 + size * nudge.standard_normal(x.shape, np.float32)))
+                x = np.where(x == np.rint(x), x, x * (1 + centred_uniform(nudge, x.shape, size)))
                 for name, variable in self._variables.items():
-                    before[name] = before[name] * (1 + size * nudge.standard_normal(variable.shape, np.float32))
+                    before[name] = before[name] * (1 + centred_uniform(nudge, variable.shape, size))
                     variable.assign(before[name])
             y: Any = labels.astype(np.float32)
             if self.compiled is not None:

@@ -6,6 +6,7 @@ Importing this module imports TensorFlow.
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from itertools import permutations
+from math import prod, sqrt
 from typing import Any, Final
 
 import numpy as np
@@ -20,7 +21,7 @@ from edgetrain.federated.templates import frozen_with
 from edgetrain.tasks.compiler.checking import compare
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
 from edgetrain.tasks.compiler.differentiating.normalizing import fused_layers
-from edgetrain.tasks.compiler.examples import random_examples
+from edgetrain.tasks.compiler.examples import centred_uniform, random_examples
 from edgetrain.tasks.compiler.exporting import slow_because
 from edgetrain.tasks.compiler.freezing import freeze, freeze_general, outputs_of
 from edgetrain.tasks.compiler.variables import program_variables, program_weights
@@ -63,10 +64,9 @@ def template_of(model: Any, spec: TaskSpec) -> Template:
 
 
 def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[str]) -> Weights:
-    """Return normal numbers, scaled so that a deep network's output stays finite; statistics, which include variances, are above 0."""
+    """Return random numbers, scaled so that a deep network's output stays finite; statistics, which include variances, are above 0."""
     drawn = {
-        name: (rng.standard_normal(values.shape) / np.sqrt(np.prod(values.shape[:-1]))).astype(np.float32)
-        for name, values in weights.items()
+        name: centred_uniform(rng, values.shape, 1 / sqrt(prod(values.shape[:-1]))) for name, values in weights.items()
     }
     return {name: 0.5 + np.abs(values) if name in statistics else values for name, values in drawn.items()}
 
@@ -136,12 +136,13 @@ def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np
         for begin, block in blocks.items()
         if len(block) == weight.nbytes and block[: len(first)].tobytes() == first
     }
-    for axes in permutations(range(weight.ndim)):
+    for axes in reversed(
+        [*permutations(range(weight.ndim))]
+    ):  # with axes of length 1 several orders fit: take the last
         turned = weight.transpose(axes).view(np.uint32)
         for begin, block in alike.items():
-            if np.array_equal(block[:GLANCE], turned.flat[:GLANCE]) and np.array_equal(
-                block.reshape(turned.shape), turned
-            ):
+            is_likely = begin not in places and np.array_equal(block[:GLANCE], turned.flat[:GLANCE])
+            if is_likely and np.array_equal(block.reshape(turned.shape), turned):
                 places[begin] = axes
     return places
 

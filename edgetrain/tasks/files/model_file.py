@@ -98,7 +98,7 @@ def prepare_keras(source: bytes) -> None:
     each time.
     """
     if KERAS.search(source):
-        phase(IMPORTING)
+        phase(BUILDING if "keras" in sys.modules else IMPORTING)
         with quiet():
             try:
                 import keras

@@ -21,10 +21,11 @@ from edgetrain.tasks.compiler.differentiating import (
 )
 from edgetrain.tasks.compiler.differentiating.added_losses import filled
 from edgetrain.tasks.compiler.differentiating.copying import Replacement, Tensor
+from edgetrain.tasks.compiler.differentiating.depthwise import Depthwise
 from edgetrain.tasks.compiler.differentiating.learning import loss_and_derivative
 from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.noise import Noise, numbers_for
-from edgetrain.tasks.compiler.differentiating.normalizing import Normalizing
+from edgetrain.tasks.compiler.differentiating.normalizing import Normalizing, is_deep
 from edgetrain.tasks.compiler.differentiating.refusals import check_operators
 from edgetrain.tasks.compiler.differentiating.settings import check_layers, for_programs
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
@@ -36,6 +37,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
     {
         **elementwise.REPLACEMENTS,
         **products.REPLACEMENTS,
+        **Depthwise().replacements,
         **pooling.REPLACEMENTS,
         **slices.REPLACEMENTS,
         **resizing.REPLACEMENTS,
@@ -59,6 +61,7 @@ class Differentiated:
         #: For the other variables their values, or the positions of those that are statistics.
         self._others = [places.get(id(variable), variable.numpy()) for variable in model.non_trainable_variables]
         self._inferences: dict[int, Traced] = {}
+        self._replacements = {**REPLACEMENTS, **Depthwise(by_rows=is_deep(model)).replacements}
 
     @property
     def noise(self) -> int:
@@ -87,7 +90,7 @@ class Differentiated:
 
     def forward(self, x: Tensor, weights: Sequence[Tensor]) -> Tensor:
         """Return the model's output for x [batch, ...], the same as Keras's."""
-        (answer,) = self._inference(x.shape[0]).repeated([x, *weights], REPLACEMENTS)
+        (answer,) = self._inference(x.shape[0]).repeated([x, *weights], self._replacements)
         return answer
 
     def loss_and_gradients(
@@ -103,7 +106,7 @@ class Differentiated:
         """Return the masked mean of the loss, and learning_rate * its gradient for each weight; for a statistic its decrease."""
         arguments = [x, y, mask, learning_rate, *([] if factors is None else [factors]), *weights]
         loss, *gradients = self._step.repeated(
-            arguments, {**REPLACEMENTS, **Normalizing(mask).replacements, **_random(noise)}
+            arguments, {**self._replacements, **Normalizing(mask).replacements, **_random(noise)}
         )
         return loss, gradients
 

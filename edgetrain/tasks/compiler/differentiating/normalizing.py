@@ -24,6 +24,11 @@ PIXELS: Final = (0, 1, 2)
 NAME: Final = "batch-statistics"
 
 
+def is_deep(model: Any) -> bool:
+    """Return whether a model is written out with as few operators as possible."""
+    return bool(fused_layers(model))
+
+
 def fused_layers(model: Any) -> list[Any]:
     """Return the layers of a model for which `fused` is used."""
     in_cells = {

@@ -41,7 +41,8 @@ def _convolution(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Ten
         return again(operation, inputs)
     windows = Windows.of(operation, x.shape[1:-1], filters.shape[:-2])
     answers = [
-        product(_rows(concat(windows.seen(part))), _rows(own)) for part, own in _groups(x, filters, filters.shape[-2])
+        product(rows_of(concat(windows.seen(part))), rows_of(own))
+        for part, own in _groups(x, filters, filters.shape[-2])
     ]
     return [tf.reshape(concat(answers), [x.shape[0], *windows.stops, filters.shape[-1]])]
 
@@ -51,7 +52,7 @@ def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
     shape = operation.outputs[0].shape
     windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
     gradients = [
-        product(_rows(concat(windows.seen(part))), _rows(own), transpose_a=True)
+        product(rows_of(concat(windows.seen(part))), rows_of(own), transpose_a=True)
         for part, own in _groups(x, d, shape[-2])
     ]
     return [tf.reshape(concat(gradients), shape)]
@@ -65,42 +66,14 @@ def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor]) -> Sequen
     groups = shape[-1] // channels
     gradients = list[Tensor]()
     for own, weights in zip(tf.split(d, groups, -1), tf.split(filters, groups, -1), strict=True):
-        seen = tf.reshape(product(_rows(own), _rows(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels])
+        seen = tf.reshape(
+            product(rows_of(own), rows_of(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels]
+        )
         gradients.append(windows.returned(tf.split(seen, prod(size), -1)))
     return [concat(gradients)]
 
 
-def _depthwise(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
-    """Convolve each channel separately: a sum of the window's elements, each times a weight."""
-    x, filters = inputs
-    if is_constant(filters):
-        return again(operation, inputs)
-    windows = Windows.of(operation, x.shape[1:-1], filters.shape[:-2])
-    seen = windows.seen(_spread(x, filters.shape[-1]))
-    numbers = tf.unstack(tf.reshape(filters, [len(seen), -1]))
-    return [sum(part * factor for part, factor in zip(seen[1:], numbers[1:], strict=True)) + seen[0] * numbers[0]]
-
-
-def _gradient_of_depthwise_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
-    x, _, d = inputs
-    shape = operation.outputs[0].shape
-    windows = Windows.of(operation, x.shape[1:-1], shape[:-2])
-    seen = windows.seen(_spread(x, shape[-1]))
-    return [tf.reshape(tf.stack([tf.reduce_sum(_rows(part * d), 0) for part in seen]), shape)]
-
-
-def _gradient_of_depthwise_input(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
-    _, filters, d = inputs
-    shape = operation.outputs[0].shape
-    windows = Windows.of(operation, shape[1:-1], filters.shape[:-2])
-    numbers = tf.unstack(tf.reshape(filters, [len(windows.offsets), -1]))
-    gradient = windows.returned([d * factor for factor in numbers])
-    if filters.shape[-1] == 1:
-        return [gradient]
-    return [tf.reduce_sum(tf.reshape(gradient, [*shape, filters.shape[-1]]), -1)]
-
-
-def _rows(x: Tensor) -> Tensor:
+def rows_of(x: Tensor) -> Tensor:
     return tf.reshape(x, [-1, x.shape[-1]])
 
 
@@ -112,17 +85,9 @@ def _groups(x: Tensor, other: Tensor, channels: int) -> list[tuple[Tensor, Tenso
     return list(zip(tf.split(x, groups, -1), tf.split(other, groups, -1), strict=True))
 
 
-def _spread(x: Tensor, times: int) -> Tensor:
-    """Repeat each channel."""
-    return x if times == 1 else tf.repeat(x, times, -1)
-
-
 REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "MatMul": _matmul,
     **dict.fromkeys(("Conv2D", "Conv3D"), _convolution),
     **dict.fromkeys(("Conv2DBackpropFilter", "Conv3DBackpropFilterV2"), _gradient_of_filters),
     **dict.fromkeys(("Conv2DBackpropInput", "Conv3DBackpropInputV2"), _gradient_of_input),
-    "DepthwiseConv2dNative": _depthwise,
-    "DepthwiseConv2dNativeBackpropFilter": _gradient_of_depthwise_filters,
-    "DepthwiseConv2dNativeBackpropInput": _gradient_of_depthwise_input,
 }

@@ -66,6 +66,18 @@ class Windows:
         """Return whether the window has one element at each position of the tensor."""
         return self.stops == self.source and prod(self.size) == 1
 
+    def along(self, axis: int | None) -> Self:
+        """Return the windows that slide as these do along one axis, or none, and have one element at each position of the others."""
+
+        def only(own: Extents, others: Extents) -> Extents:
+            return tuple(own[at] if at == axis else other for at, other in enumerate(others))
+
+        ones, zeros = (1,) * len(self.source), (0,) * len(self.source)
+        size, strides, dilations = (only(own, ones) for own in (self.size, self.strides, self.dilations))
+        return type(self)(
+            self.source, size, strides, dilations, only(self.before, zeros), only(self.stops, self.source)
+        )
+
     def seen(self, x: Tensor, outside: float = 0.0) -> list[Tensor]:
         """Return the input of each window element at all positions: [batch, *stops, channels]. Outside the tensor it is `outside`."""
         if self.is_pointwise:

@@ -1,0 +1,76 @@
+"""Depthwise convolutions with computed weights, and their gradients: sums of a window's elements, each times a weight.
+
+That takes some operators for each element. In a deep network, the elements of a window's row are first put side by side as channels, and
+it takes them only for each row.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+import tensorflow as tf
+
+from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
+from edgetrain.tasks.compiler.differentiating.products import is_constant, rows_of
+from edgetrain.tasks.compiler.differentiating.windows import Windows
+from edgetrain.tasks.compiler.lowering.ops import concat
+
+
+@dataclass(frozen=True)
+class Depthwise:
+    """Writes out TensorFlow's operators, `by_rows` or element by element."""
+
+    by_rows: bool = False
+
+    @property
+    def replacements(self) -> Mapping[str, Replacement]:
+        """Return the replacements of the convolution and of its two gradients."""
+        return {
+            "DepthwiseConv2dNative": self._forward,
+            "DepthwiseConv2dNativeBackpropFilter": self._gradient_of_filters,
+            "DepthwiseConv2dNativeBackpropInput": self._gradient_of_input,
+        }
+
+    def _forward(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        x, filters = inputs
+        if is_constant(filters):
+            return again(operation, inputs)
+        row, windows = self._windows(operation, x.shape, filters.shape)
+        seen = windows.seen(concat(row.seen(_spread(x, filters.shape[-1]))))
+        numbers = tf.unstack(tf.reshape(filters, [len(seen), -1]))
+        total = sum(part * factor for part, factor in zip(seen[1:], numbers[1:], strict=True)) + seen[0] * numbers[0]
+        if row.is_pointwise:
+            return [total]
+        shape = operation.outputs[0].shape
+        return [tf.reshape(tf.reduce_sum(tf.reshape(total, [-1, len(row.offsets), shape[-1]]), 1), shape)]
+
+    def _gradient_of_filters(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        x, _, d = inputs
+        shape = operation.outputs[0].shape
+        row, windows = self._windows(operation, x.shape, shape)
+        seen, d = windows.seen(concat(row.seen(_spread(x, shape[-1])))), concat([d] * len(row.offsets))
+        return [tf.reshape(tf.stack([tf.reduce_sum(rows_of(part * d), 0) for part in seen]), shape)]
+
+    def _gradient_of_input(self, operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+        _, filters, d = inputs
+        shape = operation.outputs[0].shape
+        row, windows = self._windows(operation, shape, filters.shape)
+        numbers, d = tf.unstack(tf.reshape(filters, [len(windows.offsets), -1])), concat([d] * len(row.offsets))
+        gradient = windows.returned([d * factor for factor in numbers])
+        if not row.is_pointwise:
+            gradient = row.returned(tf.split(gradient, len(row.offsets), -1))
+        if filters.shape[-1] == 1:
+            return [gradient]
+        return [tf.reduce_sum(tf.reshape(gradient, [*shape, filters.shape[-1]]), -1)]
+
+    def _windows(self, operation: Operation, source: Sequence[int], filters: Sequence[int]) -> tuple[Windows, Windows]:
+        """Return the windows whose elements become channels, and the windows on their result."""
+        whole = Windows.of(operation, source[1:-1], filters[:-2])
+        if not self.by_rows:
+            return whole.along(None), whole
+        row = whole.along(1)
+        return row, replace(whole, source=row.stops).along(0)
+
+
+def _spread(x: Tensor, times: int) -> Tensor:
+    """Repeat each channel."""
+    return x if times == 1 else tf.repeat(x, times, -1)
