@@ -24,11 +24,11 @@ from edgetrain.tasks.compiler.variables import program_weights
 
 Array = npt.NDArray[Any]
 Arrays = Mapping[str, Array]
-#: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0.
+#: Allowed difference between a tensor and Keras's, relative to its norm, and for tensors that are nearly 0. In a step, FLOOR
+#: also grows with the whole step: a gradient whose terms cancel, such as that of a bias before a batch normalisation, is only rounding.
 TOLERANCE: Final = 0.005
 FLOOR: Final = 1e-5
-#: A step is measured as a difference of weights, which loses this fraction of their norm. A gradient whose terms cancel, such as that
-#: of a bias before a batch normalisation, is left with up to this fraction of the whole step.
+#: A step is measured as a difference of weights, which loses this fraction of their norm.
 LOST: Final = 2.0**-22
 #: A larger difference is allowed if Keras's own result changes by a fraction 1 / TIMES of it when inputs and weights change in their last
 #: digits (by NUDGE, the rounding of Winograd's filtering, halved in each of TRIALS). In a deep network with ReLUs and
@@ -102,8 +102,7 @@ def _check_step(
     spec, nudge = engines[0].spec, np.random.default_rng(SEED)
     labels, wanted = _likely_step(reference, spec, x, labels, factors)
     y = {spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
-    whole = _norm(np.array([*map(_norm, wanted.falls.values())]))
-    allowed = {name: LOST * (_norm(weight) + whole) for name, weight in weights.items()}
+    allowed = rounding_of(weights, wanted.falls)
     for engine in engines:
         outcome = engine.train_on(
             weights, x, y, ClientSettings(), [(np.arange(len(x)), 1.0)], draws=cast("Any", _Constant())
@@ -112,6 +111,12 @@ def _check_step(
         _compare_steps(falls, wanted, allowed, lambda size: reference.step(x, labels, factors, nudge, size))
         if wanted.loss is not None:
             compare("loss of the program", {"loss": np.asarray(outcome.loss)}, {"loss": np.asarray(wanted.loss)})
+
+
+def rounding_of(weights: Arrays, falls: Arrays) -> dict[str, float]:
+    """Return by how much rounding alone may change each tensor of a step in which these weights fall by `falls`."""
+    whole = _norm(np.array([*map(_norm, falls.values())]))
+    return {name: LOST * _norm(weight) + FLOOR * whole for name, weight in weights.items()}
 
 
 def _compare_steps(falls: Arrays, wanted: Step, allowed: dict[str, float], nudged: Callable[[float], Step]) -> None:

@@ -2,10 +2,13 @@
 
 import hashlib
 
+import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.errors import ProgramInvalid
 from edgetrain.tasks.compiler.building import build_program
+from edgetrain.tasks.compiler.checking import compare, rounding_of
 from edgetrain.tasks.compiler.differentiating import normalizing
 from edgetrain.tasks.files.loading import task_of_model
 
@@ -51,8 +54,6 @@ def test_every_form_trains_as_in_keras(written_out):
 
 
 def test_the_check_notices_padding_in_the_statistics(written_out, monkeypatch):
-    from edgetrain.errors import ProgramInvalid
-
     monkeypatch.setattr(normalizing.Normalizing, "_shares_for", lambda _, x: x.shape[-1] / x.shape.num_elements())
     with pytest.raises(ProgramInvalid, match="gradients of the program"):
         build_program(task_of_model(lambda: stack(1), "padded"))
@@ -70,3 +71,12 @@ def test_a_shallow_network_keeps_the_files_that_sites_approve():
     built = build_program(task_of_model(lambda: stack(2), "shallow"))
     approved = built.files[keys.PROGRAM_FILE] + built.files[keys.SPEC_FILE]
     assert hashlib.sha256(approved).hexdigest() == "1a36f1a140409afcb96b63de7156fa84bceda94f7fb069c91e84cdcfdbfc3602"
+
+
+def test_a_gradient_whose_terms_cancel_may_differ_by_its_rounding():
+    """The numbers are those of MobileNetV2, in which a bias before a batch normalisation has the gradient 0."""
+    weights, keras = {"beta": np.zeros(1), "kernel": np.ones(1)}, {"beta": np.full(1, 8e-6), "kernel": np.full(1, 142)}
+    allowed = rounding_of(weights, keras)
+    compare("a step", keras | {"beta": np.full(1, 1.1e-4)}, keras, allowed)
+    with pytest.raises(ProgramInvalid, match="beta differs"):
+        compare("a step", keras | {"beta": np.full(1, 2e-3)}, keras, allowed)
