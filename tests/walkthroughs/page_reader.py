@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.integration.cli.conftest import Shell
 from tests.session_cloud import PROJECT
-from tools.examples import BLOCK, commands
+from tools.examples import BLOCK, commands, section_of
 
 TUTORIALS = PROJECT / "docs" / "tutorials"
 #: Timeout in seconds, far above the duration of any command.
@@ -19,15 +19,18 @@ PATIENCE_SECONDS = 600
 
 @dataclass(frozen=True)
 class Reader:
-    """Executes one page in `folder`."""
+    """Executes one page in `folder`, or only the page's section with the heading `section`."""
 
     page: Path
     folder: Path
     environment: dict[str, str]
     patience: int = PATIENCE_SECONDS
+    section: str | None = None
 
     @classmethod
-    def of(cls, page: str, folder: Path, data_dir: Path, python: str = sys.executable) -> "Reader":
+    def of(
+        cls, page: str, folder: Path, data_dir: Path, python: str = sys.executable, *, section: str | None = None
+    ) -> "Reader":
         """Return a reader for a page of docs/tutorials, with the programs of `python` on the PATH and the cloud of `data_dir`."""
         programs = folder / "bin"
         programs.mkdir()
@@ -37,7 +40,12 @@ class Reader:
         path = os.pathsep.join([str(programs), os.environ["PATH"]])
         environment = {**Shell(data_dir).environment(), "PATH": path, "PYTHONPATH": str(PROJECT)}
         (folder / "work").mkdir()
-        return cls(TUTORIALS / page, folder / "work", environment)
+        return cls(TUTORIALS / page, folder / "work", environment, section=section)
+
+    @property
+    def text(self) -> str:
+        """The Markdown that this reader follows."""
+        return section_of(self.page.read_text(), self.section)
 
     def follow(
         self,
@@ -52,7 +60,7 @@ class Reader:
         are no commands, by the command that they follow; each gets that command's output.
         """
         printed = {}
-        for block in BLOCK.finditer(self.page.read_text()):
+        for block in BLOCK.finditer(self.text):
             if block["kind"] == "python":
                 (self.folder / block["file"]).write_text(block["text"])
                 continue
