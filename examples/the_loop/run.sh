@@ -1,5 +1,5 @@
 #!/bin/sh
-# The commands of docs/tutorials/the_loop.md. Written by `python -m tools.examples`.
+# The commands of docs/tutorials/photographs.md. Written by `python -m tools.examples`.
 set -ex
 cd "$(dirname "$0")"
 edgetrain up --detach

@@ -1,4 +1,4 @@
-"""`python -m tests.e2e.phone`: perform the steps of docs/tutorials/phone.md between `edgetrain web share` and Ctrl-C."""
+"""`python -m tests.e2e.phone`: perform the phone's steps of docs/tutorials/raspberry_pi.md, after `edgetrain web share`."""
 
 import signal
 import subprocess

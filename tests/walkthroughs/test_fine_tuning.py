@@ -9,6 +9,8 @@ import pytest
 
 from tests.walkthroughs.page_reader import Reader
 
+SECTION = "Train a layer behind a frozen network"
+
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory: pytest.TempPathFactory) -> str:
@@ -28,9 +30,9 @@ def accuracies(printed: str) -> list[float]:
 
 
 def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> None:
-    reader = Reader.of("fine_tuning.md", tmp_path, tmp_path / "no-cloud", python)
+    reader = Reader.of("fine_tuning.md", tmp_path, tmp_path / "no-cloud", python, section=SECTION)
     printed = reader.follow()
-    shown = reader.page.read_text()
+    shown = reader.text
     (result,) = [text for command, text in printed.items() if command == "edgetrain tasks show surfaces.py"]
     for line in ("5,130 parameters (20.5 kB)", "11,186,112 parameters of frozen layers"):
         assert line in result

@@ -8,7 +8,7 @@ from tests.walkthroughs.page_reader import Reader
 
 
 def test_a_reader_adapts_a_model_and_sends_only_the_adapters(tmp_path) -> None:
-    reader = Reader.of("lora.md", tmp_path, tmp_path / "no-cloud")
+    reader = Reader.of("fine_tuning.md", tmp_path, tmp_path / "no-cloud", section="Adapt a network with LoRA")
     pretrained, shown, simulated = reader.follow(instead={"--rounds 5": "--rounds 5 --out run"}).values()
     before = float(re.search(r"^slanted: ([\d.]+)%", pretrained, re.MULTILINE)[1])
     after = float(re.findall(r"^round .* accuracy ([\d.]+) %", simulated, re.MULTILINE)[-1])
@@ -17,4 +17,4 @@ def test_a_reader_adapts_a_model_and_sends_only_the_adapters(tmp_path) -> None:
     sent = sum(tensor.size for tensor in update.values())
     for line in (f"{sent:,} parameters (25.6 kB)", f"{64 * 256 + 256 * 256:,} parameters of frozen layers"):
         assert line in shown
-        assert line in reader.page.read_text()
+        assert line in reader.text

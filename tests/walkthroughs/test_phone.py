@@ -9,7 +9,7 @@ from tests.walkthroughs.page_reader import Reader
 def test_a_reader_lets_a_phone_join(tmp_path):
     cloud = tmp_path / "cloud"
     try:
-        reader = Reader.of("phone.md", tmp_path, cloud)
+        reader = Reader.of("raspberry_pi.md", tmp_path, cloud, section="Train with your phone")
         instead = {"edgetrain up ": "edgetrain up --port 0 ", "edgetrain web share": "python -m tests.e2e.phone"}
         printed = reader.follow(left_out=("edgetrain down ",), instead=instead)
     finally:

@@ -26,7 +26,7 @@ LESS = {
 def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     folder = tmp_path_factory.mktemp("photographs")
     try:
-        made = Reader.of("photographs.md", folder, folder / "cloud")
+        made = Reader.of("photographs.md", folder, folder / "cloud", section="Train and use a detector")
         made.environment["EDGETRAIN_DEVICE_DIR"] = str(folder / "device")
         yield made
     finally:

@@ -32,7 +32,7 @@ print(*map(bool, (load_library(), find_spec("ziglang"), find_spec("tensorflow"))
 def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     folder = tmp_path_factory.mktemp("pi")
     try:
-        made = Reader.of("raspberry_pi.md", folder, folder / "cloud")
+        made = Reader.of("raspberry_pi.md", folder, folder / "cloud", section="Put it on a Raspberry Pi")
         made.environment["VIRTUAL_ENV"] = sys.prefix
         yield made
     finally:
@@ -72,7 +72,7 @@ def labels_in(output: str) -> set[str]:
 
 def installed(reader: Reader) -> Reader:
     """Run the block that installs on the Pi, as this user and in the folder `pi`. Return a reader that cannot import the checkout."""
-    (block,) = re.findall(r"^```sh\nsudo useradd .*?\n(.*?)^```$", reader.page.read_text(), re.M | re.S)
+    (block,) = re.findall(r"^```sh\nsudo useradd .*?\n(.*?)^```$", reader.text, re.M | re.S)
     environment = {
         name: value for name, value in reader.environment.items() if name not in {"PYTHONPATH", "VIRTUAL_ENV"}
     }
@@ -87,7 +87,7 @@ def installed(reader: Reader) -> Reader:
 @contextmanager
 def service(pi: Reader) -> Iterator["subprocess.Popen[str]"]:
     """Run the command of the page's systemd unit, with a camera that films one picture. Stop it as systemd does."""
-    (text,) = re.findall(r"^```ini\n(.*?)^```$", pi.page.read_text(), re.M | re.S)
+    (text,) = re.findall(r"^```ini\n(.*?)^```$", pi.text, re.M | re.S)
     unit = configparser.ConfigParser(strict=False)
     unit.optionxform = str  # type: ignore[assignment, method-assign]
     unit.read_string(text)

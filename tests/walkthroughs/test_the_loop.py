@@ -16,7 +16,7 @@ LESS = {"--generate 700": "--generate 100", "--epochs 8": "--epochs 1", "night.p
 def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
     folder = tmp_path_factory.mktemp("loop")
     try:
-        made = Reader.of("the_loop.md", folder, folder / "cloud")
+        made = Reader.of("photographs.md", folder, folder / "cloud", section="Learn from a device's mistakes")
         made.environment["EDGETRAIN_DEVICE_DIR"] = str(folder / "device")
         yield made
     finally:
