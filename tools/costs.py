@@ -1,4 +1,4 @@
-"""Write the table of docs/costs.md from the list prices: `python -m tools.costs`."""
+"""Write the table of docs/deploying.md from the list prices: `python -m tools.costs`."""
 
 from pathlib import Path
 from typing import Final
@@ -9,7 +9,7 @@ from edgetrain.reporting import prices
 from edgetrain.reporting.costs import CostLine, kept_bytes, lines_of
 from tools import pages
 
-PAGE: Final = Path(__file__).parents[1] / "docs" / "costs.md"
+PAGE: Final = Path(__file__).parents[1] / "docs" / "deploying.md"
 #: The example: what the page says above the table.
 COHORTS: Final = (10, 100, 1_000)
 MOST_FUNCTIONS: Final = 100

@@ -21,7 +21,7 @@ TOPIC = "arn:aws:sns:eu-central-1:123456789012:alarms"
 RUNBOOK = (PROJECT / "docs" / "runbook.md").read_text()
 ANCHOR = re.compile(r"What to do: docs/runbook\.md#([a-z-]+)$")
 #: Sections without an alarm, which come last.
-OTHERS = {"now-and-then", "before-the-first-deployment"}
+OTHERS = {"logs-metrics-and-traces"}
 ALARM = "AWS::CloudWatch::Alarm"
 #: Tasks that have an endpoint.
 SERVED = ("Objects", "Detection")

@@ -3,7 +3,6 @@
 import json
 import logging
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,6 +11,7 @@ from edgetrain.lambda_entry.lambda_runtime import Handler, Telemetry, stem_of
 from edgetrain.support import telemetry
 from edgetrain.support.telemetry import KINDS, Measures
 from tests.unit.rounds.test_state_entry import STATES, Context
+from tools import metrics, pages
 
 NAMESPACE = "SomeStack"
 EVENT = {"run_id": "r", "round": 3, "secret": "not to be told"}
@@ -186,8 +186,4 @@ def test_measures_are_named_after_the_states_that_make_them() -> None:
 
 
 def test_the_page_describes_every_metric() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "observability.md").read_text()
-    for name, kind in KINDS.items():
-        by = ", by reason" if kind.by_reason else ", by task" if kind.by_task else ""
-        unit = kind.unit + by
-        assert f"| `{name}` | {unit} | {kind.about} |" in page
+    assert pages.standing(metrics.PAGE) == metrics.table(), "run: python -m tools.metrics"

@@ -1,4 +1,4 @@
-"""docs/costs.md has the current figures of its example."""
+"""docs/deploying.md has the current figures of its example."""
 
 import pytest
 

@@ -1,0 +1,27 @@
+"""Write the table of docs/reference/metrics.md: `python -m tools.metrics`."""
+
+from pathlib import Path
+from typing import Final
+
+from edgetrain.support.telemetry import KINDS
+from tools import pages
+
+PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "metrics.md"
+
+
+def main() -> None:
+    """Write the table into the page."""
+    pages.put(PAGE, table())
+
+
+def table() -> str:
+    """Return one row for each metric of the functions."""
+    rows = ["| metric | unit | meaning |", "| --- | --- | --- |"]
+    for name, kind in KINDS.items():
+        by = ", by reason" if kind.by_reason else ", by task" if kind.by_task else ""
+        rows.append(f"| `{name}` | {kind.unit}{by} | {kind.about} |")
+    return "\n".join(rows)
+
+
+if __name__ == "__main__":
+    main()
