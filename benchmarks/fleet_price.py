@@ -21,7 +21,7 @@ from edgetrain.reporting import prices
 from edgetrain.reporting.prices import Price
 from tools import pages
 
-PAGE: Final = Path(__file__).parents[1] / "docs" / "clients.md"
+PAGE: Final = Path(__file__).parents[1] / "docs" / "devices.md"
 MONTH_SECONDS: Final = 30 * 86_400
 #: Assumed for warm functions: some are always warm.
 SECONDS: Final = {"GetNextTask": 0.020, "GetDeviceModel": 0.010, "AddDeviceReport": 0.025, "AuthoriseDevice": 0.010}
@@ -107,7 +107,7 @@ def main() -> None:
     parser.add_argument("--devices", type=int, default=100_000)
     parser.add_argument("--detectors", action="store_true", help="the devices run a detector, and do not train")
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
-    parser.add_argument("--write", action="store_true", help="write the table of docs/clients.md")
+    parser.add_argument("--write", action="store_true", help="write the table of docs/devices.md")
     arguments = parser.parse_args()
     if arguments.write:
         pages.put(PAGE, table(), "fleet price")

@@ -1,4 +1,4 @@
-"""The table of docs/site_security.md, by trying: each policy gives away what its row says, and keeps what it says."""
+"""The table of docs/site_policy.md, by trying: each policy gives away what its row says, and keeps what it says."""
 
 import re
 from dataclasses import replace
@@ -16,7 +16,7 @@ from tests.unit.rounds.conftest import RUN, put_program
 from tests.unit.site.conftest import SITES, Operator, examples_of
 from tests.unit.site.test_peers import pin_all
 
-POLICIES = ("plain", "masks", "peers", "noise")
+POLICIES = ("plain", "keeper", "peers", "noise")
 TASK = """from edgetrain import TensorSpec
 
 labels = ("no", "yes")
@@ -77,7 +77,7 @@ def rows_of(*sites: str) -> int:
 
 
 def test_the_table_has_these_rows():
-    page = Path(__file__).parents[3].joinpath("docs/site_security.md").read_text()
+    page = Path(__file__).parents[3].joinpath("docs/site_policy.md").read_text()
     assert re.findall(r"(?m)^\| \*\*(\w+)\*\*", page) == [*POLICIES]
 
 
