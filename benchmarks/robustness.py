@@ -163,7 +163,7 @@ def main() -> None:
     parser.add_argument("--out", type=Path, default=Path("build/robustness"), help="a folder")
     parser.add_argument("--draw", action="store_true", help="use the measurements in --out instead of measuring")
     parser.add_argument("--json", action="store_true")
-    add_write_option(parser, "docs/robustness.md")
+    add_write_option(parser, "docs/papers.md")
     options = parser.parse_args()
     options.out.mkdir(parents=True, exist_ok=True)
     file = options.out / "robustness.json"

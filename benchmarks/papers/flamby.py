@@ -2,6 +2,9 @@
 
 Settings and published figures are from `flamby/config_heart_disease.json` and `flamby/results/results_benchmark_fed_heart_disease/` in
 github.com/owkin/FLamby, commit edacf54.
+
+The model is a logistic regression, trained for 15 rounds of 100 steps in batches of 4. Each run begins with the weights that PyTorch
+draws for its seed: FedAvg has not converged after 15 rounds, and other initial weights move it by several points.
 """
 
 from collections.abc import Mapping, Sequence

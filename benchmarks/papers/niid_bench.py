@@ -1,6 +1,9 @@
 """NIID-Bench (Li, Diao, Chen, He 2022): Fashion-MNIST over ten clients by Dirichlet 0.5, the best test accuracy of 50 rounds.
 
 Settings and published figures are those of `baselines/niid_bench` in github.com/flwrlabs/flower, commit 77068b8.
+
+Taking the best round, as the source does, is slightly optimistic. The clients' shares and the initial weights are drawn here, and
+FedProx has `proximal_mu` 0.01, which the source tunes.
 """
 
 from functools import cache

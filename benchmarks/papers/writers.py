@@ -1,6 +1,11 @@
 """The strategies on real writers of FEMNIST, each with its default settings, over three seeds.
 
 The writers are in the folder `femnist` of `EDGETRAIN_DATASETS`, as LEAF's files or as one .npz for each.
+
+The 105 writers of the manual, with 14,708 training and 1,685 test characters, are the 20 pairs of files in `data/femnist/data` of
+github.com/slz-ai/leaf-torch, commit 5a94e3b7, whose training file has less than 4 MiB. Writers with many characters are missing, and
+70 % of the test characters are digits. Clients have the task's settings: two epochs, batches of 20, SGD at 0.1. The seeds select the
+writers and draw the initial weights. An own model reads its writer's test characters, so all rows are measured on the same characters.
 """
 
 from collections.abc import Mapping
