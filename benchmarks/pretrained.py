@@ -80,7 +80,7 @@ def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.pretrained", description=__doc__)
     parser.add_argument("folder", type=Path, metavar="FOLDER", help="COCO's pictures and annotations.")
     parser.add_argument("--split", default="val2017", help="The split to measure on (default: %(default)s).")
-    add_write_option(parser, "docs/pretrained.md")
+    add_write_option(parser, "docs/predictions.md")
     options = parser.parse_args()
     if not (options.folder / "annotations" / f"instances_{options.split}.json").is_file():
         parser.error(f"{options.folder} has no annotations/instances_{options.split}.json")

@@ -22,7 +22,7 @@ def main() -> None:
     )
     parser.add_argument("--rounds", type=int, default=100, help="(100)")
     parser.add_argument("--seeds", type=int, default=2, help="(2)")
-    add_write_option(parser, "docs/protocol.md")
+    add_write_option(parser, "docs/reference/protocol.md")
     options = parser.parse_args()
     data = options.data or edgetrain.DataOptions(generate_writers=100)
     rows = []

@@ -1,6 +1,7 @@
 """The API description is valid and complete, and matches the handlers' responses."""
 
 import json
+import re
 from pathlib import Path
 from typing import Any
 from urllib.parse import urljoin
@@ -60,9 +61,8 @@ def test_the_page_for_callers_lists_every_code_and_route() -> None:
         assert f"| `{code}` | {meaning.status} | {meaning.about} |\n" in page
     for status, (about, message) in GATEWAY.items():
         assert f"| {status} `{message}` | {about} |\n" in page
-    assert {line.removeprefix("### ") for line in page.splitlines() if line.startswith("### ")} == {
-        key for key, _ in operations()
-    }
+    routes = page.partition("\n## Routes\n")[2].partition("\n## ")[0]
+    assert sorted(re.findall(r"^\| `([^`]+)` \|", routes, re.MULTILINE)) == sorted(key for key, _ in operations())
 
 
 def test_it_is_served_with_the_urls_of_its_deployment(api: Api) -> None:

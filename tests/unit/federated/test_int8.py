@@ -40,7 +40,7 @@ def encoded(delta, client="a", seed=0, examples=3):
 
 
 def decoded(body):
-    """Decode a file as docs/protocol.md describes it."""
+    """Decode a file as docs/reference/protocol.md describes it."""
     tensors = safetensors.numpy.load(body)
     scales = iter(tensors[SCALES])
     parts = (tensors[tensor.name] for tensor in SPEC.weights)
