@@ -12,9 +12,7 @@ RESULT = r"^run .*loss ([\d.]+), accuracy ([\d.]+)\)$"
 def test_a_reader_writes_a_strategy_and_compares_it(tmp_path) -> None:
     reader = Reader.of("your_own_strategy.md", tmp_path, tmp_path / "no-cloud", section="A rule for the server")
     found = [float(re.search(r"accuracy ([\d.]+)\)$", text, re.MULTILINE)[1]) for text in reader.follow().values()]
-    shown = [
-        float(number) for number in re.findall(r"^run .*accuracy ([\d.]+)\)$", reader.text, re.MULTILINE)
-    ]
+    shown = [float(number) for number in re.findall(r"^run .*accuracy ([\d.]+)\)$", reader.text, re.MULTILINE)]
     assert found == pytest.approx(shown, abs=0.08), "another processor rounds otherwise"
     assert found[0] != found[1]
 
