@@ -69,7 +69,8 @@ def test_the_small_network_learns_to_write(tmp_path, monkeypatch, capsys):
     (tmp_path / "model" / "task.json").write_bytes(built.files["task.json"])
     frozen = templates.frozen_with(built.files["model.template"], built.spec, trained.weights)
     (tmp_path / "model" / "model.tflite").write_bytes(frozen)
-    (script,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs" / "shakespeare.md").read_text(), re.DOTALL)
+    section = (ROOT / "docs" / "tasks.md").read_text().partition("### Generate text")[2]
+    (script,) = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
     (tmp_path / "write.py").write_text(script)
     monkeypatch.chdir(tmp_path)
     runpy.run_path("write.py")

@@ -30,7 +30,7 @@ def agencies(tmp_path_factory):
 @pytest.fixture(scope="module")
 def blocks():
     """Return the page's Python code: the task, a loss and a metric."""
-    return re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
+    return re.findall(r"^```python\n(.*?)^```$", PAGE.read_text().partition("## Built-in tasks")[0], re.M | re.S)
 
 
 def played(file, text, agencies):
