@@ -23,69 +23,58 @@ plugins:
 nav:
   - Home: README.md
   - Index: docs/README.md
-  - Begin:
+  - Start:
+      - docs/concepts.md
       - docs/installing.md
       - docs/tutorials/first_federation.md
-      - docs/tutorials/aws.md
-      - docs/python.md
       - docs/tutorials/your_own_task.md
-      - docs/tutorials/your_own_strategy.md
-      - docs/tutorials/scaffold.md
+      - docs/tutorials/aws.md
+      - docs/frameworks.md
+  - Tutorials:
       - docs/tutorials/hospitals.md
-      - docs/tutorials/fine_tuning.md
-      - docs/tutorials/lora.md
       - docs/tutorials/photographs.md
-      - docs/tutorials/the_loop.md
-      - docs/tutorials/phone.md
       - docs/tutorials/raspberry_pi.md
-      - docs/demonstrations.md
-      - notebooks/README.md
-      - examples/README.md
-  - Choose: [docs/frameworks.md, docs/tasks.md, docs/costs.md, docs/status.md, docs/stability.md]
-  - PyTorch and other frameworks: [docs/own_trainer.md, docs/trainer_data.md, docs/trainer_examples.md, docs/flower.md]
-  - Federated training:
+      - docs/tutorials/fine_tuning.md
+      - docs/tutorials/your_own_strategy.md
+  - Guides:
+      - docs/python.md
+      - docs/tasks.md
+      - docs/own_trainer.md
+      - docs/data.md
       - docs/runs.md
-      - docs/simulation.md
-      - docs/clients.md
       - docs/strategies.md
-      - docs/report.md
-      - docs/verify.md
-      - docs/reliability.md
-      - docs/robustness.md
       - docs/privacy.md
-      - docs/example_privacy.md
       - docs/secure_aggregation.md
-      - docs/erasing.md
-      - docs/protocol.md
-      - docs/compare.md
-      - docs/papers.md
-  - Sites: [docs/sites.md, docs/site_policy.md, docs/site_security.md, docs/site_jobs.md]
-  - Central training and edge:
+      - docs/sites.md
+      - docs/site_policy.md
       - docs/central.md
-      - docs/detector.md
-      - docs/pretrained.md
-      - docs/endpoint.md
+      - docs/predictions.md
       - docs/devices.md
-      - docs/feedback.md
-      - docs/api.md
-      - web/README.md
-  - Data and models: [docs/data.md, docs/tables.md, docs/keras.md, docs/model_files.md, docs/shakespeare.md]
   - Operate:
-      - docs/console.md
       - docs/deploying.md
-      - docs/construct.md
-      - docs/settings.md
-      - docs/upgrading.md
-      - docs/observability.md
       - docs/runbook.md
       - docs/security.md
+      - docs/troubleshooting.md
+      - docs/upgrading.md
   - Look up:
-      - docs/reference/python.md
+      - docs/api.md
+      - docs/papers.md
+      - docs/status.md
+  - Reference:
+      - docs/reference/README.md
       - docs/reference/commands.md
+      - docs/reference/python.md
       - docs/reference/run-input.md
       - docs/reference/errors.md
-      - docs/troubleshooting.md
-      - docs/reference/README.md
-      - docs/glossary.md
+      - docs/reference/settings.md
+      - docs/reference/formats.md
+      - docs/reference/protocol.md
+      - docs/reference/privacy.md
+      - docs/reference/guarantees.md
+      - docs/reference/reliability.md
+      - docs/reference/metrics.md
       - benchmarks/README.md
-  - Contribute: [CONTRIBUTING.md, docs/architecture.md, docs/adr/README.md, localcloud/README.md, SECURITY.md, CHANGELOG.md]
+      - notebooks/README.md
+      - examples/README.md
+      - CHANGELOG.md
+  - Contribute: [CONTRIBUTING.md, docs/architecture.md, docs/adr/README.md, web/README.md, localcloud/README.md, SECURITY.md]
