@@ -251,7 +251,7 @@ DEFAULT_MAX_ABS_DELTA: Final = 8.0
 MAX_ABS_DELTA: Final = 2.0**20
 DEFAULT_MAX_EXAMPLES: Final = 2**20
 
-# Devices and browsers in a run (docs/clients.md).
+# Devices and browsers in a run (docs/devices.md#a-device-that-trains).
 MAX_DEVICE_WAIT_SECONDS: Final = 86_400
 SITE_JOB_SLACK_SECONDS: Final = 300  # after a ticket's deadline, for a site's job to write its notes and to end
 SITE_JOB_SECONDS: Final = (

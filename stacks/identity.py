@@ -71,7 +71,7 @@ class IdentityStack(Stack):
         }
         server = pool.add_resource_server("Api", identifier=RESOURCE_SERVER, scopes=list(scopes.values()))
         pool.add_group(
-            "Reviewers", group_name=REVIEWERS, description="Review feedback for the training (docs/feedback.md)"
+            "Reviewers", group_name=REVIEWERS, description="Review feedback for the training (docs/central.md#feedback)"
         )
         pool.add_group("Admins", group_name=ADMINS, description="Start and stop runs (docs/api.md)")
         pool.add_group(

@@ -15,7 +15,7 @@ RUN python -m compileall -q edgetrain training_jobs
 ENTRYPOINT ["python", "-m", "training_jobs"]
 CMD ["serve"]
 
-# A site's jobs: the code and the packages of its function that trains, without TensorFlow (docs/site_jobs.md).
+# A site's jobs: the code and the packages of its function that trains, without TensorFlow (docs/sites.md#long-work-at-a-site).
 FROM base AS site
 COPY requirements/site.lock requirements/site.lock
 RUN python -m pip install --no-cache-dir --no-deps --require-hashes -r requirements/site.lock

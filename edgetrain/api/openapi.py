@@ -34,7 +34,7 @@ TAGS: Final = {
     "feedback": "Corrected pictures for training",
     "models": "Published versions",
     "releases": "Which versions endpoints and devices run",
-    "rounds": "For browsers that train in a federation's rounds (docs/clients.md)",
+    "rounds": "For browsers that train in a federation's rounds (docs/devices.md#a-device-that-trains)",
     "runs": "Federated runs and their progress",
     "fleet": "For operators of devices and sites",
     "changes": "The record of changes, for operators",

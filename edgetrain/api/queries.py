@@ -107,7 +107,7 @@ class WorkQuery(Availability):
     task: TaskName = Field(description="The task to train", examples=["femnist-cnn"])
     features: str | None = Field(
         default=None,
-        description="The client's features, separated by commas (docs/protocol.md). It gets no ticket that requires another one",
+        description="The client's features, separated by commas (docs/reference/protocol.md). It gets no ticket that requires another one",
     )
 
 

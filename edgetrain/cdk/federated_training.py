@@ -91,7 +91,7 @@ class FederatedTraining(Construct):
         if encryption_key is not None and not admit_services(encryption_key, stack):
             Annotations.of(self).add_warning_v2(
                 "edgetrain:importedKey",
-                "encryption_key is imported: its policy has to admit CloudWatch Logs and DynamoDB (docs/construct.md)",
+                "encryption_key is imported: its policy has to admit CloudWatch Logs and DynamoDB (docs/deploying.md#the-cdk-construct)",
             )
         data = None if data_bucket is None else with_its_key(self, data_bucket)
         storage = Stores(self, "Storage", key=encryption_key, data=data).storage

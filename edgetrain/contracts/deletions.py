@@ -1,4 +1,4 @@
-"""Updates that are deleted on purpose (docs/erasing.md)."""
+"""Updates that are deleted on purpose (docs/privacy.md#erase-a-client)."""
 
 from pydantic import Field
 

@@ -286,7 +286,7 @@ class RunInput(Contract):
     update_format: UpdateFormatName = Field(
         default="float32",
         exclude_if=lambda name: name == "float32",
-        description="`int8`: clients round their updates stochastically to one byte for each weight (docs/protocol.md).",
+        description="`int8`: clients round their updates stochastically to one byte for each weight (docs/reference/protocol.md).",
     )
     privacy: PrivacySettings | None = Field(
         default=None,
@@ -296,7 +296,7 @@ class RunInput(Contract):
     example_privacy: ExamplePrivacySettings | None = Field(
         default=None,
         exclude_if=lambda privacy: privacy is None,
-        description="Differential privacy of single examples (docs/example_privacy.md).",
+        description="Differential privacy of single examples (docs/privacy.md#privacy-for-single-examples).",
     )
     min_clients: int | None = Field(default=None, ge=1, le=limits.MAX_COHORT)
     round_timeout_seconds: int = Field(
@@ -313,7 +313,7 @@ class RunInput(Contract):
     promote: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
-        description="Serve the result if it is no worse than the live version on the test set (docs/endpoint.md).",
+        description="Serve the result if it is no worse than the live version on the test set (docs/predictions.md#endpoints).",
     )
     seed: int = Field(default=0, ge=0, lt=2**63)
     initial_seed: int | None = Field(

@@ -45,7 +45,7 @@ class RoundTerms(Contract):
     update_format: UpdateFormatName = Field(
         default="float32",
         exclude_if=lambda name: name == "float32",
-        description="Encoding of an update without masks (docs/protocol.md).",
+        description="Encoding of an update without masks (docs/reference/protocol.md).",
     )
     seed: int = Field(description="Seed for the order of the examples, and for stochastic rounding.")
     trainer: Sha256 | None = optional("If the program is the task's own Python code: its hash (docs/own_trainer.md).")

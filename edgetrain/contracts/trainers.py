@@ -54,7 +54,7 @@ class TrainerSpec(Contract):
 
     `takes` are the parameters of its `train` after the weights and the examples. `dtypes` has the types of weights that the code has
     in another type than float32. `uses_sgd` is the file's statement that its steps are SGD's, at the round's learning rate. If it `reads`,
-    its own `read` makes a client's data from a folder, and the task has no `x` and no `y` (docs/trainer_data.md).
+    its own `read` makes a client's data from a folder, and the task has no `x` and no `y` (docs/own_trainer.md#read-your-own-files).
     """
 
     file: str
@@ -113,7 +113,7 @@ def without_arrays(task: str, what: str) -> str:
     """Return the sentence for a request, `what`, that needs examples in arrays."""
     return (
         f"task {task} reads its data with its own `read`, so {what}: give each client a folder, by `edgetrain simulate --data`, "
-        "`edgetrain device train` or a site's policy (docs/trainer_data.md)"
+        "`edgetrain device train` or a site's policy (docs/own_trainer.md#read-your-own-files)"
     )
 
 

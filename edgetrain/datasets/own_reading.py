@@ -1,4 +1,4 @@
-"""Read a client's folder with its trainer's own `read`, and hold out its test set (docs/trainer_data.md)."""
+"""Read a client's folder with its trainer's own `read`, and hold out its test set (docs/own_trainer.md#read-your-own-files)."""
 
 from dataclasses import replace
 from pathlib import Path

@@ -40,7 +40,7 @@ STORES = ("DATA_BUCKET", "RUNS_BUCKET", "MODELS_BUCKET", "LEDGER_TABLE")
 SUMMING: Final = PATIENT.merge(Config(read_timeout=limits.LAMBDA_TIMEOUT_SECONDS + 60, tcp_keepalive=True))
 KEY_REMEDY: Final = (
     "the key has to be enabled, and its policy has to admit this role or the account. For the construct's data_bucket, name a key of "
-    "another account with Bucket.from_bucket_attributes(encryption_key=...) (docs/construct.md)"
+    "another account with Bucket.from_bucket_attributes(encryption_key=...) (docs/deploying.md#the-cdk-construct)"
 )
 #: A function's process runs only one state, so `serve_state` publishes all metrics that its step records here.
 MEASURES = Measures()

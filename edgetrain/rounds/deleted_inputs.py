@@ -1,4 +1,4 @@
-"""Refuse to continue a run whose data or pending updates were deleted (docs/erasing.md)."""
+"""Refuse to continue a run whose data or pending updates were deleted (docs/privacy.md#erase-a-client)."""
 
 from edgetrain import keys
 from edgetrain.contracts import RunRecord

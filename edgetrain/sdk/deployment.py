@@ -264,7 +264,7 @@ class Deployment:
     def erase(self, task: str | Path, client: str, *, confirm: Callable[[], None] = lambda: None) -> "ErasedDocument":
         """Delete one client's examples from all data sets of a task, and its updates from all runs. This cannot be undone.
 
-        Models keep what they have learned from the client (docs/erasing.md). If the call is interrupted, repeat it.
+        Models keep what they have learned from the client (docs/privacy.md#erase-a-client). If the call is interrupted, repeat it.
 
         Args:
             task: The task's name or file.
@@ -354,7 +354,7 @@ class Deployment:
         return tuple(list_runs(self._session.federation))
 
     def verify(self, run_id: str, *, noise: bool = False) -> "VerifiedRunDocument":
-        """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records (docs/verify.md).
+        """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records (docs/security.md#verify-a-run).
 
         A difference raises no error: the result is not `verified`, and its `findings` name each missing or altered object. It is also
         not `verified` if updates have expired or were erased; each such round has the reason in `deleted`.

@@ -130,7 +130,7 @@ class Courier:
                     "the work has ended without a result: it may need more memory_mb, or an instance_type"
                     if policy.instance_type is None
                     else "the job has ended without a result: it may need a quota for its instance_type, a larger one, or a run with a "
-                    "longer --device-wait (docs/site_jobs.md)",
+                    "longer --device-wait (docs/sites.md#long-work-at-a-site)",
                     code="failed",
                 )
             output, update = found

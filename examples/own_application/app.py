@@ -1,4 +1,4 @@
-"""A CDK application of your own with a federation in it (docs/construct.md)."""
+"""A CDK application of your own with a federation in it (docs/deploying.md#the-cdk-construct)."""
 
 import aws_cdk as cdk
 from aws_cdk import aws_iam as iam

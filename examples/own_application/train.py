@@ -1,4 +1,4 @@
-"""Train and serve a Keras model in the stack of app.py (docs/construct.md)."""
+"""Train and serve a Keras model in the stack of app.py (docs/deploying.md#the-cdk-construct)."""
 
 import keras
 from sklearn.datasets import load_digits

@@ -1,4 +1,4 @@
-"""docs/flower.md, in a separate environment that adds Flower to the packages of the tests."""
+"""docs/own_trainer.md#flower-apps, in a separate environment that adds Flower to the packages of the tests."""
 
 import json
 import subprocess

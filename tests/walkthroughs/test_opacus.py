@@ -1,4 +1,4 @@
-"""A trainer's own DP-SGD with Opacus (docs/example_privacy.md), and frozen parameters of PyTorch."""
+"""A trainer's own DP-SGD with Opacus (docs/privacy.md#privacy-for-single-examples), and frozen parameters of PyTorch."""
 
 import subprocess
 import sys

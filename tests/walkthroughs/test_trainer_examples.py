@@ -1,4 +1,4 @@
-"""The examples of docs/trainer_examples.md end where plain loops do, in a simulation and on two sites."""
+"""The examples of docs/own_trainer.md#examples end where plain loops do, in a simulation and on two sites."""
 
 import shutil
 import subprocess

@@ -81,7 +81,7 @@ class Records:
 
 CHANGES_NOTHING: Final = Records(why_not="it only computes an answer")
 CLIENTS_WORK: Final = Records(why_not="it is a client's regular work, which has its own rows")
-#: docs/feedback.md promises that.
+#: docs/central.md#feedback promises that.
 NAMELESS: Final = Records(why_not="feedback is stored without its sender's name, and only its review has an effect")
 
 

@@ -24,7 +24,7 @@ class ShownMetric(Contract):
 
 
 class Epsilon(Contract):
-    """A model's privacy loss, for whole clients (docs/privacy.md) or for single examples (docs/example_privacy.md)."""
+    """A model's privacy loss, for whole clients (docs/privacy.md) or for single examples (docs/privacy.md#privacy-for-single-examples)."""
 
     unit: Literal["client", "example"]
     epsilon: float | None = Field(description="Null before the first round, or if the model has no epsilon.")

@@ -45,7 +45,7 @@ class Site(Construct):
         bucket: The site's key, its work in progress, and its audit log.
         state_machine: Does one piece of work for each execution.
         functions: `SiteWake`, which the operator may invoke; `SiteCourier`, which cannot read data; and `SiteTrain`, which cannot speak.
-            With the policy's `instance_type`, SageMaker jobs take the place of `SiteTrain` (docs/site_jobs.md).
+            With the policy's `instance_type`, SageMaker jobs take the place of `SiteTrain` (docs/sites.md#long-work-at-a-site).
     """
 
     def __init__(

@@ -73,5 +73,5 @@ def _show(document: "ErasedDocument") -> None:
         console.result(f"training {training_id} used its examples")
     console.note(
         "Published models are unchanged, and keep what they have learned from this client. For a model without it, start a new run "
-        "without a base version (docs/erasing.md)."
+        "without a base version (docs/privacy.md#erase-a-client)."
     )

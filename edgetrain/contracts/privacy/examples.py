@@ -1,4 +1,4 @@
-"""Differential privacy of single examples (docs/example_privacy.md)."""
+"""Differential privacy of single examples (docs/privacy.md#privacy-for-single-examples)."""
 
 from typing import Final, Self
 

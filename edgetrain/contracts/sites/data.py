@@ -24,7 +24,7 @@ Texts = Annotated[tuple[Text, ...], BeforeValidator(_several)]
 
 
 class SiteData(Contract):
-    """The owner's settings for its files. They have the names and the meaning of the data options (docs/data.md, docs/tables.md)."""
+    """The owner's settings for its files. They have the names and the meaning of the data options (docs/data.md, docs/data.md#tables)."""
 
     format: DataFormat | None = optional(
         "The files' format; `csv` means any table. Default: detected from the task and the files."

@@ -84,7 +84,7 @@ def require_one_order(task: str, outcomes: Iterable[SiteOutcome]) -> None:
         first, *others = (", ".join(sites) for sites in orders.values())
         raise ColumnsDiffer(
             f"the columns at {first} have other names or another order than at {' and at '.join(others)}, and task {task} does not "
-            'name them: add `columns = Columns(Number("age"), ...)` to its file (docs/tables.md), and start a new run'
+            'name them: add `columns = Columns(Number("age"), ...)` to its file (docs/data.md#tables), and start a new run'
         )
 
 

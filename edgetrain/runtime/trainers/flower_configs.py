@@ -1,4 +1,4 @@
-"""The configurations that a client of Flower gets: from its server, of its run, and of its node (docs/flower.md)."""
+"""The configurations that a client of Flower gets: from its server, of its run, and of its node (docs/own_trainer.md#flower-apps)."""
 
 import inspect
 import tomllib

@@ -1,4 +1,4 @@
-"""A trainer's optional `read`: its signature, and what it may return (docs/trainer_data.md)."""
+"""A trainer's optional `read`: its signature, and what it may return (docs/own_trainer.md#read-your-own-files)."""
 
 from collections.abc import Callable, Mapping, Sequence, Sized
 from typing import Any, Final

@@ -1,4 +1,4 @@
-"""The clients of a simulation whose trainer has its own `read`: one folder each (docs/trainer_data.md).
+"""The clients of a simulation whose trainer has its own `read`: one folder each (docs/own_trainer.md#read-your-own-files).
 
 The data stay where they are. In their place, the data set has the calls of `read` and the numbers of the items that are held out.
 """

@@ -41,7 +41,7 @@ class CorrectedImage:
 
 
 class Feedback:
-    """Images whose detections people or devices have corrected (docs/feedback.md). `Deployment.train` uses the accepted ones.
+    """Images whose detections people or devices have corrected (docs/central.md#feedback). `Deployment.train` uses the accepted ones.
 
     `task` is the name or file of the task whose detections were corrected. An unknown id raises `FeedbackNotFound`.
     """

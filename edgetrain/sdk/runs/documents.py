@@ -31,7 +31,7 @@ class UpdateDocument(Document):
 
     client: str
     key: str = Field(
-        description="Key in RunsBucket. The object has safetensors: deltas in the run's format (docs/protocol.md)."
+        description="Key in RunsBucket. The object has safetensors: deltas in the run's format (docs/reference/protocol.md)."
     )
     version_id: str = Field(description="S3 version of the object that was aggregated.")
     num_examples: int

@@ -46,7 +46,7 @@ def build_task(
         if federation is not None and find_index(federation.data, task.name) is not None:
             raise UsageError(
                 f"the imported data of task {task.name!r} define its classes and objects: expected neither --classes nor "
-                "--max-objects, or a task with another name (docs/detector.md#your-own-network)"
+                "--max-objects, or a task with another name (docs/central.md#your-own-network)"
             )
         if classes is not None and task.labels == own.labels:  # they are named for the first time
             if model is None and (model := own.model_for(is_generated=False)) == PRETRAINED:

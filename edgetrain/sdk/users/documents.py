@@ -13,7 +13,7 @@ class PersonDocument(Document):
     email: str | None
     status: str = Field(description="Status in Cognito: CONFIRMED, FORCE_CHANGE_PASSWORD, ...")
     enabled: bool
-    reviewer: bool = Field(description="True if the person may review feedback (docs/feedback.md).")
+    reviewer: bool = Field(description="True if the person may review feedback (docs/central.md#feedback).")
     admin: bool = Field(description="True if the person may start and stop runs in the web app.")
     operator: bool = Field(description="True if the person may do that, and manage models, devices and sites.")
 

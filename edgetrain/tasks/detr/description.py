@@ -1,4 +1,4 @@
-"""The facts about `facebook/detr-resnet-50`: origin, licence, classes, and the settings of its conversion (docs/pretrained.md)."""
+"""The facts about `facebook/detr-resnet-50`: origin, licence, classes, and the settings of its conversion (docs/predictions.md#pretrained-detectors)."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Boosted trees from sums of histograms (docs/trainer_examples.md): edgetrain simulate --task trees.py --csv wards --rounds 30
+"""Boosted trees from sums of histograms (docs/own_trainer.md#examples): edgetrain simulate --task trees.py --csv wards --rounds 30
 
 A client returns the histograms of its gradients as weights. Their mean is the histogram of all rows, from which every client grows the
 same trees in the next round. DEPTH trees grow at once, each one level ahead of the next, so that a round finishes one for each class.

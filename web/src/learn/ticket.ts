@@ -9,7 +9,7 @@ export type Ticket = FromSchema<typeof TICKET>;
 export type Settings = Ticket["settings"];
 export type NumberFormat = Ticket["number_format"];
 
-/** The features of this page (docs/protocol.md). The service gives it no ticket that requires another one. */
+/** The features of this page (docs/reference/protocol.md). The service gives it no ticket that requires another one. */
 export const FEATURES: readonly string[] = [
   ...["dice", "int8", "local_statistics", "masks", "masks_2", "privacy", "shared_moments"],
   ...["adamw", "beta_1", "beta_2", "momentum", "nesterov", "optimizer_epsilon", "rmsprop", "weight_decay"],

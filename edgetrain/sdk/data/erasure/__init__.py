@@ -1,1 +1,1 @@
-"""Erases one client from a task (docs/erasing.md)."""
+"""Erases one client from a task (docs/privacy.md#erase-a-client)."""
