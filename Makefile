@@ -72,19 +72,19 @@ demo: $(PACKAGES) ## demonstrate a federation: deploy, train 20 clients for 10 r
 
 .PHONY: demo-see
 demo-see: $(PACKAGES) $(WEB_NPM) ## demonstrate detection: deploy, sign in, detect, take screenshots (build/demo-see)
-	$(BIN)/edgetrain demo-see --out build/demo-see
+	$(BIN)/edgetrain demo see --out build/demo-see
 
 .PHONY: demo-edge
 demo-edge: $(PACKAGES) $(WEB_NPM) ## demonstrate training in browsers and phones, on your handwriting (build/demo-edge)
-	$(BIN)/edgetrain demo-edge --out build/demo-edge
+	$(BIN)/edgetrain demo edge --out build/demo-edge
 
 .PHONY: demo-central
 demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: train, serve, correct, retrain, update (build/demo-central)
-	$(BIN)/edgetrain demo-central --out build/demo-central
+	$(BIN)/edgetrain demo central --out build/demo-central
 
 .PHONY: demo-sites
 demo-sites: $(PACKAGES) ## demonstrate three hospitals that train in their own accounts (build/demo-sites)
-	$(BIN)/edgetrain demo-sites --out build/demo-sites
+	$(BIN)/edgetrain demo sites --out build/demo-sites
 
 # Each part is one process, so that it imports its libraries and deploys its cloud once. The longest parts come first.
 PARTS := unit integration e2e faults cli infrastructure

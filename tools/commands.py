@@ -2,12 +2,14 @@
 
 import re
 from collections.abc import Iterator
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Final
 
 import typer
 
 from edgetrain.cli.app import CONTENTS, app
+from edgetrain.cli.layout import layout_of
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "commands.md"
 #: Options that have the same meaning wherever they occur.
@@ -32,10 +34,10 @@ def page() -> str:
     root = typer.main.get_command(app)
     parts = [HEAD, "\n".join(["| command | what it does |", "| --- | --- |", *_contents(root)]) + "\n"]
     parts += ["## Shared options\n", _shared(root)]
-    for panel, names in CONTENTS.items():
+    for panel, listed in _panels(root).items():
         parts.append(f"## {panel}\n")
-        for name in names:
-            parts.extend(_sections(root.commands[name], ("edgetrain", name)))  # type: ignore[attr-defined]
+        for words, command in listed.items():
+            parts.extend(_section(command, ("edgetrain", *words)))
     return "\n".join(parts)
 
 
@@ -46,31 +48,47 @@ def commands(command: Any, path: tuple[str, ...] = ("edgetrain",)) -> Iterator[t
         yield from commands(inner, (*path, name))
 
 
-def _contents(root: Any) -> Iterator[str]:
+def _panels(root: Any) -> dict[str, dict[tuple[str, ...], Any]]:
+    """Return the commands and groups of each panel by their words. Each stands in the first panel that has it."""
+    left, panels = dict(commands(root, ())), {}
     for panel, names in CONTENTS.items():
+        starts = [tuple(name.split()) for name in names]
+        panels[panel] = {
+            words: left.pop(words) for start in starts for words in list(left) if words[: len(start)] == start
+        }
+    return panels
+
+
+def _is_only_a_group(command: Any) -> bool:
+    return hasattr(command, "commands") and not command.params
+
+
+def _contents(root: Any) -> Iterator[str]:
+    for panel, listed in _panels(root).items():
         yield f"| **{panel}** | |"
-        for name in names:
-            for words, command in commands(root.commands[name], (name,)):
-                if not hasattr(command, "commands"):
-                    about = command.help.strip().partition("\n\n")[0]
-                    yield f"| [`{' '.join(words)}`](#edgetrain-{'-'.join(words)}) | {' '.join(about.split())} |"
+        for words, command in listed.items():
+            if not _is_only_a_group(command):
+                about = command.help.strip().partition("\n\n")[0]
+                yield f"| [`{' '.join(words)}`](#edgetrain-{'-'.join(words)}) | {' '.join(about.split())} |"
 
 
-def _sections(command: Any, path: tuple[str, ...]) -> Iterator[str]:
-    for words, inner in commands(command, path):
-        arguments = [parameter for parameter in inner.params if parameter.param_type_name == "argument"]
-        yield f"### {' '.join(words)}\n"
-        if hasattr(inner, "commands"):
-            yield f"{inner.help.strip()}\n"
-            continue
-        usage = [*words, *(_argument(parameter) for parameter in arguments), "[OPTIONS]"]
-        yield f"```text\n{' '.join(usage)}\n```\n"
-        yield f"{inner.help.strip()}\n"
-        own = [parameter for parameter in inner.params if parameter.name not in SHARED]
-        if own:
-            yield _table(inner, own)
-        if shared := [f"`{parameter.opts[0]}`" for parameter in inner.params if parameter not in own]:
-            yield f"{'Also' if own else 'Options:'} {', '.join(shared)} ([shared options](#shared-options)).\n"
+def _section(command: Any, words: tuple[str, ...]) -> Iterator[str]:
+    yield f"### {' '.join(words)}\n"
+    if _is_only_a_group(command):
+        yield f"{command.help.strip()}\n"
+        return
+    arguments = [_argument(parameter) for parameter in command.params if parameter.param_type_name == "argument"]
+    yield f"```text\n{' '.join([*words, *arguments, '[OPTIONS]'])}\n```\n"
+    yield f"{command.help.strip()}\n"
+    own = [parameter for parameter in command.params if parameter.name not in SHARED and not parameter.hidden]
+    if layout_of(command.callback) is not None:
+        for topic, options in groupby(own, lambda option: option.rich_help_panel):
+            yield f"**{topic}**\n"
+            yield _table(command, list(options))
+    elif own:
+        yield _table(command, own)
+    if shared := [f"`{parameter.opts[0]}`" for parameter in command.params if parameter.name in SHARED]:
+        yield f"{'Also' if own else 'Options:'} {', '.join(shared)} ([shared options](#shared-options)).\n"
 
 
 def _argument(parameter: Any) -> str:
@@ -91,8 +109,6 @@ def _table(command: Any, parameters: list[Any]) -> str:
 def _rows(command: Any, parameters: list[Any]) -> Iterator[str]:
     context = typer.Context(command, info_name=command.name)
     for parameter in parameters:
-        if parameter.hidden:
-            continue
         if parameter.param_type_name == "argument":
             name, extra = _argument(parameter), ""
         else:

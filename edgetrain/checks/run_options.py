@@ -6,11 +6,18 @@ from typing import Annotated, Any, Final, Literal, TypedDict
 
 from edgetrain.support.options import Option, flag, option_of
 
-RUN: Final = "Run"
+RUN: Final = "Start and end of the run"
 CLIENTS: Final = "Client training"
+AGGREGATION: Final = "Updates and their aggregation"
+PERSONAL: Final = "Personalisation and evaluation on clients"
 ROUNDS: Final = "Rounds"
+DEVICES: Final = "Devices and sites"
 PRIVACY: Final = "Differential privacy"
 EXAMPLE_PRIVACY: Final = "Differential privacy of single examples"
+#: The panels of the help, in their order.
+RUN_TOPICS: Final = (RUN, CLIENTS, AGGREGATION, PERSONAL, ROUNDS, DEVICES, PRIVACY, EXAMPLE_PRIVACY)
+#: The options that the help of each command shows first.
+USUAL_RUN_OPTIONS: Final = ("rounds", "clients_per_round", "strategy", "epochs", "learning_rate", "seed")
 
 
 def _of_clients(name: str, about: str) -> Option:
@@ -20,14 +27,14 @@ def _of_clients(name: str, about: str) -> Option:
 class OtherRunOptions(TypedDict, total=False):
     """`RunOptions` without the two that `simulate` has as parameters of its own."""
 
-    rounds: Annotated[int | None, Option(RUN, "Number of rounds.", "10")]
+    rounds: Annotated[int | None, Option(ROUNDS, "Number of rounds.", "10")]
     clients_per_round: Annotated[
-        int | None, Option(RUN, "Clients selected for each round; all clients if there are fewer.", "10")
+        int | None, Option(ROUNDS, "Clients selected for each round; all clients if there are fewer.", "10")
     ]
     devices: Annotated[
         int | None,
         Option(
-            RUN,
+            DEVICES,
             "Number of devices and browsers that may join each round, in addition to the clients.",
             "0",
             field="cohort.device",
@@ -36,7 +43,7 @@ class OtherRunOptions(TypedDict, total=False):
     server_learning_rate: Annotated[
         float | None,
         Option(
-            RUN,
+            AGGREGATION,
             "Learning rate of the server for the mean update.",
             "the strategy's default",
             field="strategy.server_learning_rate",
@@ -45,7 +52,7 @@ class OtherRunOptions(TypedDict, total=False):
     weighting: Annotated[
         Literal["examples", "uniform"] | None,
         Option(
-            RUN,
+            AGGREGATION,
             "Weight of an update: its number of `examples`, or 1 (`uniform`).",
             "examples",
             field="strategy.weighting",
@@ -54,13 +61,19 @@ class OtherRunOptions(TypedDict, total=False):
     pull: Annotated[
         float | None,
         Option(
-            RUN, "Ditto: how strongly a client's own model is drawn to the global one.", "0.1", field="strategy.pull"
+            PERSONAL,
+            "Ditto: how strongly a client's own model is drawn to the global one.",
+            "0.1",
+            field="strategy.pull",
         ),
     ]
     population: Annotated[
         int | None,
         Option(
-            RUN, "SCAFFOLD with devices: the number of all clients and devices.", "none", field="strategy.population"
+            AGGREGATION,
+            "SCAFFOLD with devices: the number of all clients and devices.",
+            "none",
+            field="strategy.population",
         ),
     ]
     target: Annotated[
@@ -92,7 +105,7 @@ class OtherRunOptions(TypedDict, total=False):
     evaluation_clients: Annotated[
         int | None,
         Option(
-            RUN,
+            PERSONAL,
             "Number of clients that evaluate each round's model on their own test set (`edgetrain data hold-out`).",
             "0",
         ),
@@ -121,7 +134,7 @@ class OtherRunOptions(TypedDict, total=False):
     local_layers: Annotated[
         str | Sequence[str] | None,
         Option(
-            CLIENTS,
+            PERSONAL,
             "Layers that each client keeps for itself, as in FedPer and FedBN (docs/strategies.md).",
             "none",
             metavar="NAME,...",
@@ -130,15 +143,17 @@ class OtherRunOptions(TypedDict, total=False):
     norm_statistics: Annotated[
         Literal["average", "local"] | None,
         Option(
-            CLIENTS,
+            PERSONAL,
             "Statistics of BatchNormalization layers: `average` over the clients, or `local` to each client.",
             "average",
         ),
     ]
-    secure_aggregation: Annotated[bool | None, Option(CLIENTS, "Mask the updates, so that only their sum can be read.")]
+    secure_aggregation: Annotated[
+        bool | None, Option(AGGREGATION, "Use secure aggregation: only the sum of the updates can be read.")
+    ]
     update_format: Annotated[
         Literal["float32", "int8"] | None,
-        Option(CLIENTS, "Encoding of the updates: `float32`, or `int8` with a quarter of the bytes.", "float32"),
+        Option(AGGREGATION, "Encoding of the updates: `float32`, or `int8` with a quarter of the bytes.", "float32"),
     ]
     epsilon: Annotated[
         float | None,
@@ -243,15 +258,15 @@ class OtherRunOptions(TypedDict, total=False):
     ]
     sites: Annotated[
         str | Sequence[str] | None,
-        Option(ROUNDS, "The sites that train, in place of other clients (docs/sites.md).", "none", metavar="A,B,..."),
+        Option(DEVICES, "The sites that train, in place of other clients (docs/sites.md).", "none", metavar="A,B,..."),
     ]
     min_devices: Annotated[
-        int | None, Option(ROUNDS, "The fewest updates of devices and browsers with which a round counts.", "none")
+        int | None, Option(DEVICES, "The fewest updates of devices and browsers with which a round counts.", "none")
     ]
     device_metrics: Annotated[
         bool | None,
         Option(
-            ROUNDS,
+            DEVICES,
             "Whether devices hold out test examples and report metrics.",
             "if the cloud has no test set or the task its own trainer, unless the run is private",
             ("--device-metrics/--no-device-metrics",),
@@ -260,7 +275,7 @@ class OtherRunOptions(TypedDict, total=False):
     device_wait_seconds: Annotated[
         int | None,
         Option(
-            ROUNDS,
+            DEVICES,
             "Time that a round waits for devices, browsers or sites.",
             "300; 960 for sites",
             ("--device-wait",),
@@ -272,10 +287,12 @@ class OtherRunOptions(TypedDict, total=False):
     ]
     max_abs_delta: Annotated[
         float | None,
-        Option(ROUNDS, "Largest change of a weight that an update may have, a power of two. Others are refused.", "8"),
+        Option(
+            AGGREGATION, "Largest change of a weight that an update may have, a power of two. Others are refused.", "8"
+        ),
     ]
     max_update_norm: Annotated[
-        float | None, Option(ROUNDS, "Largest Euclidean norm of an update. Longer ones are refused.", "no limit")
+        float | None, Option(AGGREGATION, "Largest Euclidean norm of an update. Longer ones are refused.", "no limit")
     ]
     # The other fields of the input. Commands take them with --input.
     client: Mapping[str, Any] | None
@@ -301,7 +318,7 @@ class RunOptions(OtherRunOptions, total=False):
     strategy: Annotated[
         str | Path | Mapping[str, Any] | None,
         Option(
-            RUN,
+            AGGREGATION,
             "Aggregation strategy: fedavg, fedprox, fedavgm, fedadagrad, fedadam, fedyogi, fedmuon, scaffold, fednova, ditto; median, "
             "trimmed_mean, krum, multi_krum, bulyan, geometric_median, which are robust against malicious clients; or a Python file with "
             "your own.",

@@ -35,12 +35,12 @@ def _with_places(advice: str, context: Any) -> str:
     added = [
         shlex.join([option, str(context.params[name])])
         for name, option in PLACES.items()
-        if (name, option) in taken and option not in words and _is_typed(name, context)
+        if (name, option) in taken and option not in words and is_typed(name, context)
     ]
     return " ".join([advice, *added])
 
 
-def _is_typed(name: str, context: Any) -> bool:
+def is_typed(name: str, context: Any) -> bool:
     """Return whether an option is on the command line. The environment and the defaults also apply to the next command."""
     source = context.get_parameter_source(name)
     return source is not None and source.name == "COMMANDLINE"

@@ -11,6 +11,7 @@ from edgetrain.cli.commands import app as app_folder
 from edgetrain.cli.commands import (
     compare,
     data,
+    demo,
     detect,
     device,
     devices,
@@ -44,53 +45,55 @@ from edgetrain.cli.commands import (
     verify,
     web,
 )
-from edgetrain.cli.demos.browsers import demo_edge
-from edgetrain.cli.demos.central import demo_central
-from edgetrain.cli.demos.federation import demo
-from edgetrain.cli.demos.see import demo_see
-from edgetrain.cli.demos.sites import demo_sites
 from edgetrain.cli.groups import CONTEXT, Commands, print_help_without_command
 
-#: Panel -> its commands. `edgetrain NAME` is edgetrain/cli/commands/NAME.py; the demonstrations are in edgetrain/cli/demos/.
-CONTENTS: dict[str, dict[str, Any]] = {
+#: Panel -> a command's name -> its function or group, and its line in the help. `edgetrain NAME` is edgetrain/cli/commands/NAME.py.
+CONTENTS: dict[str, dict[str, tuple[Any, str]]] = {
     "Start here": {
-        "demo": demo,
-        "demo-see": demo_see,
-        "demo-edge": demo_edge,
-        "demo-central": demo_central,
-        "demo-sites": demo_sites,
-        "doctor": doctor.doctor,
-        "app": app_folder.app,
-        "setup": setup.setup,
-        "remove": remove.remove,
+        "demo": (demo.group, "Watch a federation train on this machine, or another demo."),
+        "up": (up.up, "Start the embedded cloud, and deploy the application to it."),
+        "data import": (data.import_, "Import the clients' data for a task."),
+        "federate": (federate.federate, "Start a federated run in the cloud, and follow it."),
+        "simulate": (simulate.simulate, "Simulate a federated run on this machine, without a cloud."),
+        "report": (report.report, "Write the HTML report of a run, or compare runs."),
+        "predict": (predict.predict, "Apply a model to new rows, arrays or images."),
     },
-    "The embedded cloud": {
-        "up": up.up,
-        "status": status.status,
-        "env": env.env,
-        "outputs": outputs.outputs,
-        "logs": logs.logs,
-        "down": down.down,
+    "For the operator: training and models": {
+        "tasks": (tasks.group, "List, show, create and build tasks."),
+        "data": (data.group, "Import data, hold out test sets, or erase a client."),
+        "plan": (plan.plan, "Estimate the time, data transfer and AWS cost of a run."),
+        "privacy": (privacy.group, "Plan, show and limit the privacy loss of private runs."),
+        "runs": (runs.group, "List, show, follow, stop and resume runs."),
+        "verify": (verify.verify, "Recompute a run from its updates, bit for bit."),
+        "train": (train.train, "Train a task centrally, on all data in one place."),
+        "trainings": (trainings.group, "List and show central trainings."),
+        "compare": (compare.compare, "Compare federated and central training of one model."),
+        "models": (models.group, "Download models, serve them, and roll them out to devices."),
+        "detect": (detect.detect, "Detect objects in an image with the deployed API."),
+        "feedback": (feedback.group, "Review corrected images, and retrain on them."),
     },
-    "Tasks and their data": {"tasks": tasks.group, "data": data.group},
-    "Training": {
-        "simulate": simulate.simulate,
-        "plan": plan.plan,
-        "privacy": privacy.group,
-        "federate": federate.federate,
-        "runs": runs.group,
-        "report": report.report,
-        "verify": verify.verify,
-        "train": train.train,
-        "trainings": trainings.group,
-        "compare": compare.compare,
+    "For the operator: the deployment": {
+        "doctor": (doctor.doctor, "Check this machine or an AWS account, and suggest fixes."),
+        "app": (app_folder.app, "Write the CDK application into a folder, to deploy to AWS."),
+        "setup": (setup.setup, "Finish a deployment after `cdk deploy`."),
+        "status": (status.status, "Show the cloud that commands use, and its stacks."),
+        "env": (env.env, "Print shell settings for the embedded cloud."),
+        "outputs": (outputs.outputs, "Print the names and URLs of the deployed resources."),
+        "logs": (logs.logs, "Show the logs of the Lambda functions."),
+        "web": (web.group, "Publish the web app, or share it with phones."),
+        "users": (users.group, "Manage people, their roles, and machine users."),
+        "token": (token.token, "Print an API token for a machine user."),
+        "devices": (devices.group, "Admit, list, suspend and revoke the owners' devices."),
+        "sites": (sites.group, "Invite, list, suspend and remove the owners' sites."),
     },
-    "Published models": {"models": models.group, "predict": predict.predict},
-    "Object detection": {"detect": detect.detect, "feedback": feedback.group},
-    "Devices": {"device": device.group, "devices": devices.group},
-    "Sites": {"sites": sites.group, "site": site.group},
-    "Users and access": {"users": users.group, "token": token.token},
-    "The web app": {"web": web.group},
+    "For the owner of a device or a site": {
+        "device": (device.group, "Use this machine as a device: run models, or train them."),
+        "site": (site.group, "Take part with data that stay in your account or server."),
+    },
+    "Stop and delete": {
+        "down": (down.down, "Stop the embedded cloud."),
+        "remove": (remove.remove, "Delete the application with all data. This cannot be undone."),
+    },
 }
 
 data.group.command("hold-out")(hold_out.hold_out)
@@ -101,6 +104,8 @@ app = Commands(
     context_settings=CONTEXT,
     pretty_exceptions_enable=False,
     rich_markup_mode="markdown",
+    epilog="`edgetrain COMMAND --help` explains a command. Other options: --version, --verbose (a traceback for errors), "
+    "--install-completion, --show-completion.",
 )
 
 
@@ -123,15 +128,17 @@ def main(
 ) -> None:
     """Train one model across many devices or data owners, on this machine or on AWS.
 
-    Commands use the embedded cloud (`edgetrain up`) unless you choose another one with --cloud.
+    Commands use the embedded cloud unless you choose another one with --cloud.
     """
     print_help_without_command(context)
 
 
-for _panel, _commands in CONTENTS.items():
-    for _name, _command in _commands.items():
+for _commands in CONTENTS.values():
+    for _name, (_command, _line) in _commands.items():
         if isinstance(_command, typer.Typer):
-            app.add_typer(_command, name=_name, rich_help_panel=_panel)
-        else:
-            app.command(_name, rich_help_panel=_panel, context_settings=CONTEXT)(_command)
-Application.order = tuple(name for commands in CONTENTS.values() for name in commands)
+            app.add_typer(_command, name=_name, short_help=_line)
+        elif " " not in _name:  # otherwise its group has it
+            app.command(_name, short_help=_line, context_settings=CONTEXT)(_command)
+for _name, _command in demo.WITH_HYPHEN.items():
+    app.command(f"demo-{_name}", hidden=True, context_settings=CONTEXT)(_command)
+Application.contents = CONTENTS

@@ -1,11 +1,13 @@
 """The outermost group of commands, which turns every error into one sentence and an exit code."""
 
+import copy
 import sys
 import traceback
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 import typer
+from typer.core import TyperCommand
 
 from edgetrain.cli import advice, console, failures
 from edgetrain.cli.groups import Group
@@ -18,13 +20,25 @@ JSON = "--json"
 class Application(Group):
     """Commands that end with exit code 0 (success), 2 (a user error) or 1 (any other failure)."""
 
-    #: The commands in the order of the table of contents.
-    order: ClassVar[tuple[str, ...]] = ()
+    #: The table of contents: panel -> a command's name -> the command, and its line in the help.
+    contents: ClassVar[Mapping[str, Mapping[str, tuple[Any, str]]]] = {}
 
-    def list_commands(self, ctx: Any) -> list[str]:
-        """Return the commands in `order`."""
-        names = super().list_commands(ctx)
-        return sorted(names, key=lambda name: self.order.index(name) if name in self.order else len(self.order))
+    def format_help(self, ctx: Any, formatter: Any) -> None:
+        """Print the table of contents, which may also name a command of a group, and leave the options to the epilogue."""
+        shown = copy.copy(self)
+        shown.params, shown.add_help_option = [], False
+        shown.commands = {
+            name: TyperCommand(name, help=line, rich_help_panel=panel)
+            for panel, commands in self.contents.items()
+            for name, (_, line) in commands.items()
+        }
+        Group.format_help(shown, ctx, formatter)
+
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find a command. For a slip of the keyboard, no hidden name is suggested."""
+        known = copy.copy(self)
+        known.commands = {name: one for name, one in self.commands.items() if not one.hidden or name == args[0]}
+        return Group.resolve_command(known, ctx, args)
 
     def main(
         self,

@@ -1,5 +1,6 @@
 """Groups of commands, which print their help if no command is given."""
 
+import copy
 import inspect
 from collections.abc import Callable
 from functools import wraps
@@ -11,6 +12,7 @@ from typer.core import TyperCommand, TyperGroup
 
 from edgetrain.cli import advice
 from edgetrain.cli.cloud import deployment
+from edgetrain.cli.layout import layout_of, print_options
 from edgetrain.cli.options import Cloud, CloudName, DataDir, Json, Stack
 from edgetrain.text.paths import from_home
 
@@ -45,7 +47,21 @@ class Group(_PlainFlags, TyperGroup):
 
 
 class _Command(_PlainFlags, TyperCommand):
-    """A command."""
+    """A command, whose help follows the `Layout` of its function if that has one."""
+
+    def __init__(self, *arguments: Any, **settings: Any) -> None:
+        super().__init__(*arguments, **settings)
+        if (layout := layout_of(self.callback)) is not None:
+            self.params = layout.arranged(self.params)
+
+    def format_help(self, ctx: Any, formatter: Any) -> None:
+        if layout_of(self.callback) is None:
+            super().format_help(ctx, formatter)
+            return
+        head = copy.copy(self)
+        head.params, head.add_help_option = [], False
+        TyperCommand.format_help(head, ctx, formatter)
+        print_options(self.get_params(ctx), ctx)
 
     def invoke(self, ctx: Any) -> Any:
         advice.RUNNING.set(ctx)

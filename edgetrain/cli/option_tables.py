@@ -9,7 +9,7 @@ from typing import Annotated, Any, get_args
 
 import typer
 
-from edgetrain.checks.run_options import OPTIONS, RunOptions
+from edgetrain.checks.run_options import OPTIONS, RUN, RunOptions
 from edgetrain.cli.numbers import share
 from edgetrain.sdk.data.options import READING, DataOptions
 from edgetrain.support.options import flag, option_of
@@ -21,13 +21,13 @@ InputFile = Annotated[
         "--input",
         metavar="FILE",
         help="JSON file with the run's input (docs/reference/run-input.md), or `-` for standard input. Options override its fields.",
-        rich_help_panel="Run",
+        rich_help_panel=RUN,
     ),
 ]
 TaskName = Annotated[
     str | None,
     typer.Option(
-        help="Name of the task (`edgetrain tasks list`), or the Python file of your own task.", rich_help_panel="Run"
+        help="Name of the task (`edgetrain tasks list`), or the Python file of your own task.", rich_help_panel=RUN
     ),
 ]
 

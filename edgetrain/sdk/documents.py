@@ -187,7 +187,7 @@ class StartedTrainingDocument(Document):
 
 
 class LoopDocument(Document):
-    """`edgetrain demo-central --json`."""
+    """`edgetrain demo central --json`."""
 
     first: TrainingDocument
     second: TrainingDocument = Field(description="The second training, with corrected images of the device.")

@@ -102,7 +102,7 @@ def complaint(words: list[str], *, is_complete: bool) -> str | None:
         if words[0] not in command.commands:
             return f"no such command: {words[0]}"
         command, words = command.commands[words[0]], words[1:]
-    if hasattr(command, "commands"):
+    if command is ROOT_COMMAND:
         return None
     try:
         command.make_context("edgetrain", words)
@@ -156,6 +156,8 @@ def test_commands_in_messages_comments_and_the_web_app_parse() -> None:
         ("echo x | edgetrain feedback list TASK", "unexpected"),
         ('(eval "$(edgetrain envv)"; python look.py)', "no such command: envv"),
         ("edgetrain data import", "Missing"),
+        ("edgetrain demo --stay", "--stay"),
+        ("edgetrain demo sea", "no such command: sea"),
     ],
 )
 def test_a_command_that_does_not_parse_is_found(line: str, expected: str) -> None:

@@ -87,4 +87,4 @@ def test_the_default_python_is_the_first_of_a_supported_version(tmp_path, monkey
 def test_a_demonstration_waits_for_the_packages_of_another_target(demo):
     lines = dry_run("--always-make", demo, "lint")
     assert lines.count("npm ci") == 2
-    assert lines.rindex("npm ci") < lines.index(f"edgetrain {demo} ")
+    assert lines.rindex("npm ci") < lines.index(f"edgetrain {demo.replace('-', ' ')} --out")

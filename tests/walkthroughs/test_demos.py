@@ -18,7 +18,7 @@ PAGES = ("page-camera", "page-this-device", "page-phone")
 
 def played(name: str, folder: Path) -> str:
     """Run a demo until it waits, interrupt it, and return its output."""
-    demo: subprocess.Popen[str] = Shell(folder / "none").start(name, "--out", str(folder / name), "--stay")
+    demo: subprocess.Popen[str] = Shell(folder / "none").start("demo", name, "--out", str(folder / name), "--stay")
     result = "".join(wait_for(demo, "Press Ctrl-C to stop the cloud"))
     started = [*family(process.status(folder / name / "cloud").pid), *psutil.Process(demo.pid).children(recursive=True)]
     assert len(started) > 2
@@ -30,8 +30,8 @@ def played(name: str, folder: Path) -> str:
 
 
 def test_seeing(tmp_path, program):
-    result = played("demo-see", tmp_path)
-    out = tmp_path / "demo-see"
+    result = played("see", tmp_path)
+    out = tmp_path / "see"
     for name, label in PHOTOGRAPHS.items():
         assert f"{name}: {label.lower()} 0." in result
     assert "with the camera, on a desktop: Found: person" in result
@@ -44,13 +44,13 @@ def test_seeing(tmp_path, program):
 
 
 def test_learning_together(tmp_path, program):
-    result = played("demo-edge", tmp_path)
+    result = played("edge", tmp_path)
     shares = re.findall(
         r"the model recognised (\d+) % of the drawings before round \d+, (\d+) % before round \d+", result
     )
     assert len(shares) == 2
     assert sum(int(last) - int(first) for first, last in shares) > 0
-    assert {path.name for path in (tmp_path / "demo-edge").iterdir()} == {
+    assert {path.name for path in (tmp_path / "edge").iterdir()} == {
         "learn-desktop.png",
         "learn-phone.png",
         "watch.png",
@@ -59,7 +59,7 @@ def test_learning_together(tmp_path, program):
 
 def test_three_hospitals(tmp_path):
     done = subprocess.run(
-        Shell(tmp_path / "none").command("demo-sites", "--out", str(tmp_path / "out")),
+        Shell(tmp_path / "none").command("demo", "sites", "--out", str(tmp_path / "out")),
         env=Shell(tmp_path / "none").environment(),
         capture_output=True,
         text=True,

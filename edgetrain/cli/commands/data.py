@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.documents import ImportDocument
 
-group = new_group("Import a task's data, or erase a client.")
+group = new_group("Import a task's data, hold out test sets, or erase a client.")
 
 #: Largest number of classes, and of clients, that are listed with their example counts.
 LISTED: Final = 64
@@ -33,7 +33,7 @@ def import_(
     model: Annotated[
         str | None,
         typer.Option(
-            help="The task's model to train (default: the current one, or the first; for detection, the one that suits the pictures).",
+            help="The task's model to train (default: the current one, or the first; for detection, the one that suits the images).",
             show_default=False,
         ),
     ] = None,

@@ -23,7 +23,7 @@ SIDES = ("left", "top", "right", "bottom")
 
 def detect(
     picture: Annotated[
-        Path, typer.Argument(metavar="PICTURE", help="A JPEG or PNG image of at most 4.5 MB.", show_default=False)
+        Path, typer.Argument(metavar="IMAGE", help="A JPEG or PNG image of at most 4.5 MB.", show_default=False)
     ],
     *,
     out: Annotated[

@@ -57,7 +57,7 @@ MaskKeeper = Annotated[
     str | None,
     typer.Option(
         metavar="KEY",
-        help="Only train in runs that mask updates for the mask keeper with this public key.",
+        help="Only train in runs with secure aggregation whose mask keeper has this public key.",
         show_default=False,
     ),
 ]
@@ -289,8 +289,8 @@ def train(
         typer.Option(
             "--data",
             metavar="DIR",
-            help="Folder with your examples: .npz files with arrays x and y, tables with the task's columns, pictures in one folder "
-            "per class, pictures with boxes, or whatever a trainer's own `read` takes. They stay on this machine.",
+            help="Folder with your examples: .npz files with arrays x and y, tables with the task's columns, images in one folder "
+            "per class, images with boxes, or whatever a trainer's own `read` takes. They stay on this machine.",
             show_default=False,
         ),
     ] = None,

@@ -80,7 +80,7 @@ def suspend(
     *,
     deployment: "Deployment",
 ) -> None:
-    """Keep a device from training and from sending pictures, within a minute. It still gets models."""
+    """Keep a device from training and from sending images, within a minute. It still gets models."""
     deployment.devices.suspend(device)
     console.result_with_advice(f"{device} is suspended until `edgetrain devices restore {device}`.")
 

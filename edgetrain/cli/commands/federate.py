@@ -4,14 +4,17 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from edgetrain.checks.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.cli import console
 from edgetrain.cli.display.following import follow_started
+from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_run_options
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 
+@Layout(usual=("task", *USUAL_RUN_OPTIONS, "devices", "sites", "detach"), topics=RUN_TOPICS)
 @with_run_options()
 def federate(
     *,

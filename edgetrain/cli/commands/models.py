@@ -29,7 +29,10 @@ class Format(StrEnum):
     INT8 = "int8"
 
 
-group = new_group("List, show, download, verify and promote models.")
+group = new_group(
+    "List, show, download and verify published models, and choose where they run.\n\n"
+    "`promote` changes the version that the endpoint serves. `rollout` and `rollback` change the version that devices run."
+)
 
 
 @group.command("list")
@@ -127,7 +130,7 @@ def download(
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="Calibrate int8 on this folder's pictures, and measure it if they have boxes.",
+            help="Calibrate int8 on this folder's images, and measure it if they have boxes.",
             show_default="the task's data",
         ),
     ] = None,

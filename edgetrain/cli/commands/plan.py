@@ -2,8 +2,10 @@
 
 from typing import TYPE_CHECKING, Any
 
+from edgetrain.checks.run_options import RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.cli import console
 from edgetrain.cli.display.scores import words_of
+from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_run_options
 from edgetrain.cli.options import CloudName
 
@@ -12,6 +14,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
 
 
+@Layout(usual=("task", *USUAL_RUN_OPTIONS, "devices", "sites", "input_file"), topics=RUN_TOPICS)
 @with_run_options()
 def plan(
     *,

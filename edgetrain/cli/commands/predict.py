@@ -1,4 +1,4 @@
-"""`edgetrain predict`: apply a published model to rows, arrays or pictures."""
+"""`edgetrain predict`: apply a published model to rows, arrays or images."""
 
 import io
 from pathlib import Path
@@ -31,7 +31,7 @@ def predict(
         list[Path] | None,
         typer.Argument(
             metavar="[INPUT]...",
-            help="Tables, arrays (.npy, .npz), JSON, pictures, or folders of them.",
+            help="Tables, arrays (.npy, .npz), JSON, images, or folders of them.",
             show_default=False,
         ),
     ] = None,
@@ -47,9 +47,9 @@ def predict(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Apply a model to new rows, arrays or pictures, on this machine.
+    """Apply a model to new rows, arrays or images, on this machine.
 
-    Writes CSV: each row's line or each picture's file, the predicted class, and each class's probability; for a regression the predicted
+    Writes CSV: each row's line or each image's file, the predicted class, and each class's probability; for a regression the predicted
     numbers, and for a detector a row for each object.
     """
     from dataclasses import replace

@@ -21,10 +21,13 @@ def promote(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Test a version of any task at its endpoint, and make it the live one. The endpoint stays available.
+    """Change what the endpoint serves: test a version there, and make it the live one. Devices keep their version.
 
-    Choose an earlier version to roll back. A detector that does not beat a constant box is refused. For a task with its own trainer,
-    give its file: the model.onnx that its export writes is attached to the version, and served.
+    The endpoint stays available. To undo a promotion, promote the earlier version with --version: `edgetrain models rollback` changes
+    only the devices.
+
+    A detector that does not beat a constant box is refused. For a task with its own trainer, give its file: the model.onnx that its
+    export writes is attached to the version, and served.
     """
     done = deployment.models.promote(task, version, force=force)
     if as_json:

@@ -26,12 +26,18 @@ def rollout(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Roll a version out to some or all devices. The roll-out halts automatically if the version fails on too many of them."""
+    """Change what devices run: roll a version out to some or all of them. The endpoint keeps its version.
+
+    The roll-out halts automatically if the version fails on too many devices. `edgetrain models rollback` undoes it.
+    """
     _tell(deployment.models.rollout(task, version, percent=percent), as_json=as_json)
 
 
 def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> None:
-    """Return all devices to the version before the last roll-out."""
+    """Change what devices run: return all of them to the version before the last roll-out. The endpoint keeps its version.
+
+    This undoes `edgetrain models rollout`. To undo a promotion, use `edgetrain models promote TASK --version N` with the earlier version.
+    """
     _tell(deployment.models.rollback(task), as_json=as_json)
 
 

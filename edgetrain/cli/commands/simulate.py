@@ -5,12 +5,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
+from edgetrain.checks.run_options import RUN, RUN_TOPICS, USUAL_RUN_OPTIONS
 from edgetrain.cli import console
 from edgetrain.cli.display.following import closing_words, line_of, note_privacy
+from edgetrain.cli.layout import Layout
 from edgetrain.cli.option_tables import InputFile, TaskName, read_input, with_data_options, with_run_options
 from edgetrain.cli.options import Cores
 from edgetrain.errors import UsageError
-from edgetrain.sdk.data.options import FOLDERS, DataOptions
+from edgetrain.sdk.data.options import DATA_TOPICS, FOLDERS, DataOptions
 from edgetrain.support.options import flag
 
 if TYPE_CHECKING:
@@ -18,8 +20,24 @@ if TYPE_CHECKING:
 
 #: The data options that `edgetrain.simulate` also takes next to a folder.
 WITH_DATA: Final = ("test_share", "clients", "alpha", "label_column", "client_column")
+#: The run options that need a deployment: its devices, its sites, its published versions or its endpoint.
+OF_DEPLOYMENTS: Final = (
+    "devices",
+    "sites",
+    "min_devices",
+    "device_metrics",
+    "device_rounds",
+    "device_wait_seconds",
+    "base_version",
+    "promote",
+)
 
 
+@Layout(
+    usual=("task", "clients", "alpha", *USUAL_RUN_OPTIONS, "out"),
+    topics=(*DATA_TOPICS, *RUN_TOPICS),
+    hidden=OF_DEPLOYMENTS,
+)
 @with_data_options
 @with_run_options()
 def simulate(
@@ -29,7 +47,8 @@ def simulate(
         str | None,
         typer.Option(
             help="The task's model to train.",
-            show_default="the first, or for a detector the one that suits its pictures",
+            show_default="the first, or for a detector the one that suits its images",
+            rich_help_panel=RUN,
         ),
     ] = None,
     run_options: dict[str, Any],

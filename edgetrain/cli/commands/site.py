@@ -215,7 +215,7 @@ def peer(
     site_stack: SiteStackOption = None,
     data_dir: Path | None,
 ) -> None:
-    """Pin a partner's key in the policy. The site then masks against its peers, and works only together with all of them."""
+    """Pin a partner's key in the policy. The site then uses secure aggregation with its peers, and works only with all of them."""
     if remove == (key is not None):
         raise UsageError(f"expected either the KEY of {name}, or --remove")
     site = _site(policy, data_dir, site_stack)

@@ -207,7 +207,7 @@ def build(
         ),
     ] = None,
     max_objects: Annotated[
-        int | None, typer.Option(help="The most objects in one picture of such a detector.", show_default="64")
+        int | None, typer.Option(help="The most objects in one image of such a detector.", show_default="64")
     ] = None,
     fresh: Annotated[
         bool,

@@ -39,7 +39,7 @@ def train(
         str | None,
         typer.Option(
             help="The task's model to train.",
-            show_default="the first, or for a detector the one that suits its pictures",
+            show_default="the first, or for a detector the one that suits its images",
             rich_help_panel=HOW,
         ),
     ] = None,

@@ -27,7 +27,8 @@ def add(
     scopes: Annotated[
         str,
         typer.Option(
-            help="Permissions, separated by commas: detect, predict, contribute, review, runs, release, fleet, admin."
+            help="Permissions, separated by commas: detect, predict, contribute, review, runs, release, fleet, or admin, which unlike "
+            "the role of that name allows everything."
         ),
     ] = "detect",
     deployment: "Deployment",
@@ -55,9 +56,11 @@ def invite(
         bool, typer.Option("--password-stdin", help="Read the password from standard input instead of generating one.")
     ] = False,
     reviewer: Annotated[bool, typer.Option("--reviewer", help="Also allow reviewing feedback.")] = False,
-    admin: Annotated[bool, typer.Option("--admin", help="Also allow starting and stopping runs.")] = False,
+    admin: Annotated[
+        bool, typer.Option("--admin", help="Also allow starting and stopping runs; less than --operator.")
+    ] = False,
     operator: Annotated[
-        bool, typer.Option("--operator", help="Also allow managing runs, models, devices and sites.")
+        bool, typer.Option("--operator", help="Also allow changing runs, models, devices and sites; includes --admin.")
     ] = False,
     deployment: "Deployment",
     as_json: bool,
@@ -94,7 +97,11 @@ def admin(
     stop: Annotated[bool, typer.Option("--stop", help="Remove the administrator role.")] = False,
     deployment: "Deployment",
 ) -> None:
-    """Give a person the administrator role, to start and stop runs in the web app. It takes effect at the next sign-in."""
+    """Let a person change only runs in the web app: start, stop and resume them. This role may do less than `operator`.
+
+    An administrator also sees the runs' reports, with the names of clients and sites, but cannot change models, devices or sites. The
+    role is not the scope `admin` of machine users, which allows everything. It takes effect at the next sign-in.
+    """
     _change_role(deployment, name, "admin", "an administrator", wanted=not stop)
 
 
@@ -105,7 +112,11 @@ def operator(
     stop: Annotated[bool, typer.Option("--stop", help="Remove the operator role.")] = False,
     deployment: "Deployment",
 ) -> None:
-    """Give a person the operator role, to manage runs, models, devices and sites in the web app. It takes effect at the next sign-in."""
+    """Let a person change runs, models, devices and sites in the web app. This role includes `admin`.
+
+    An operator also promotes models, rolls them out and back, and admits, suspends and removes devices and sites. Reviewing feedback
+    needs the role `reviewer`. A role takes effect at the next sign-in.
+    """
     _change_role(deployment, name, "operator", "an operator", wanted=not stop)
 
 

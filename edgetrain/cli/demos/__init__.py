@@ -1,1 +1,1 @@
-"""The commands `edgetrain demo` and `demo-*`, and what only they need."""
+"""The demonstrations of `edgetrain demo`, and what only they need."""

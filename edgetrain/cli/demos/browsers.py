@@ -1,4 +1,4 @@
-"""`edgetrain demo-edge`: a federation of Lambda functions and browsers, in a separate embedded cloud."""
+"""`edgetrain demo edge`: a federation of Lambda functions and browsers, in a separate embedded cloud."""
 
 import secrets
 import shutil
@@ -135,7 +135,7 @@ def demonstrate(out: Path, host: str | None, *, stays: bool) -> None:
 def _drawn(browsers: ExitStack, program: str | None, url: str, password: str, say: Say) -> list[LearnPage]:
     """Open two browsers, one of them on an emulated phone, and draw digits in them. Without a browser there are no pages."""
     if program is None:
-        say(f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo-edge --stay` to join with another browser")
+        say(f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo edge --stay` to join with another browser")
         return []
     account = (browsers.enter_context(browser(program)), url, PERSON, password, PATIENCE_MS)
     desktop = browsers.enter_context(signed_in(*account, {"viewport": DESKTOP}))

@@ -1,4 +1,4 @@
-"""`edgetrain demo-central`: a detector that learns from corrected images of a device, through one full cycle."""
+"""`edgetrain demo central`: a detector that learns from corrected images of a device, through one full cycle."""
 
 from pathlib import Path
 from typing import Annotated

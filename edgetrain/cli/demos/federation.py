@@ -43,12 +43,11 @@ Try next: a cloud that keeps running, with more clients, more different data and
   edgetrain models download digits
   edgetrain down"""
 
+OUT: Final = Path("build/demo")
+Out = Annotated[Path, typer.Option(help="Folder for the plot, the summary and the model.")]
 
-def demo(
-    *,
-    out: Annotated[Path, typer.Option(help="Folder for the plot, the summary and the model.")] = Path("build/demo"),
-    as_json: bool,
-) -> None:
+
+def demo(*, out: Out = OUT, as_json: bool) -> None:
     """Run a complete federation on this machine, in about a minute.
 
     Starts a separate embedded cloud, deploys the application, splits handwritten digits unevenly over 20 clients, trains 10 rounds,

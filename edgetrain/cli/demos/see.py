@@ -1,4 +1,4 @@
-"""`edgetrain demo-see`: object detection through the API and the web app, in a separate embedded cloud."""
+"""`edgetrain demo see`: object detection through the API and the web app, in a separate embedded cloud."""
 
 import shutil
 import sys
@@ -165,7 +165,7 @@ def _browse(
     """Use the web app in a browser, print its answers, and return the paths of the screenshots; none without a browser."""
     if program is None:
         say(
-            f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo-see --stay` to open the web app in another browser"
+            f"no browser found ({', '.join(PROGRAMS)}): run `edgetrain demo see --stay` to open the web app in another browser"
         )
         return ()
     kept, eyes = [], {"permissions": ["camera"]}

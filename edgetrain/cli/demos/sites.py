@@ -1,4 +1,4 @@
-"""`edgetrain demo-sites`: an operator, a mask keeper and three hospitals, each in its own account of an embedded cloud."""
+"""`edgetrain demo sites`: an operator, a mask keeper and three hospitals, each in its own account of an embedded cloud."""
 
 import shutil
 import time
@@ -54,7 +54,7 @@ def demo_sites(
     """Train on three hospitals' patients, whose data stay in the hospitals' accounts, in about two minutes.
 
     Starts a separate embedded cloud with five accounts. The operator has no data: it writes a task from public bounds, and trains it
-    with the masks and the noise that the hospitals require. Then it tries to read the data, and is denied.
+    with the secure aggregation and the noise that the hospitals require. Then it tries to read the data, and is denied.
     """
     from edgetrain.reporting.numbers import metric
 

@@ -59,7 +59,7 @@ def of_the_embedded_cloud(data_dir: Path, port: int) -> Iterator[Finding]:
         yield warn(
             "browser",
             "neither Chromium nor Chrome was found",
-            "only needed for `edgetrain demo-see` and `demo-edge`: install one of them",
+            "only needed for `edgetrain demo see` and `edgetrain demo edge`: install one of them",
         )
 
 

@@ -41,6 +41,8 @@ FOLDERS: Final = "Your own data, one part per client"
 TABLES: Final = "Tables"
 PICTURES: Final = "Images"
 PUBLIC: Final = "Public values, for private runs (docs/privacy.md)"
+#: The panels of the help, in their order.
+DATA_TOPICS: Final = (DATASET, FOLDERS, TABLES, PICTURES, SPLIT, PUBLIC)
 
 
 class Learned(StrEnum):
@@ -77,7 +79,7 @@ class DataOptions:
         int | None,
         Option(
             SPLIT,
-            "Number of clients to split the task's own data or a public data set (default: 20), tables or images over.",
+            "Number of clients over which the data are split (default: 20 for the task's own data and public data sets).",
             least=1,
         ),
     ] = None

@@ -121,7 +121,7 @@ class LookedAt(Document):
 
 
 class SeenDocument(Document):
-    """`edgetrain demo-see --json`."""
+    """`edgetrain demo see --json`."""
 
     photographs: tuple[LookedAt, ...]
     screenshots: tuple[str, ...] = Field(description="Screenshots of the web app; empty if no browser is installed.")

@@ -103,7 +103,7 @@ class DemoSite(Document):
 
 
 class SitesDemoDocument(Document):
-    """`demo-sites --json`."""
+    """`edgetrain demo sites --json`."""
 
     status: str
     rounds: int

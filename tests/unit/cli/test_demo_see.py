@@ -1,4 +1,4 @@
-"""`edgetrain demo-see` executes all steps in a folder, and leaves nothing running."""
+"""`edgetrain demo see` executes all steps in a folder, and leaves nothing running."""
 
 import io
 import json
@@ -63,7 +63,7 @@ def playing(process, deployment, monkeypatch):
 
 def test_the_whole_demonstration(edgetrain_, playing, tmp_path):
     out = tmp_path / "see"
-    outcome = edgetrain_("demo-see", "--out", str(out))
+    outcome = edgetrain_("demo", "see", "--out", str(out))
     assert outcome.code == 0, outcome.stderr
     assert [f"[{number}/7]" in outcome.stderr for number in range(1, 8)] == [True] * 7
     assert "astronaut: person 0.75" in outcome.stderr
@@ -75,13 +75,13 @@ def test_the_whole_demonstration(edgetrain_, playing, tmp_path):
 
 
 def test_without_a_browser_it_explains_how_to_see_the_page(edgetrain_, playing, tmp_path):
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path))
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert "no browser found (chromium, chromium-browser, google-chrome)" in outcome.stderr
-    assert "edgetrain demo-see --stay" in outcome.stderr
+    assert "edgetrain demo see --stay" in outcome.stderr
 
 
 def test_the_document_has_the_detections(edgetrain_, playing, tmp_path):
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path), "--json")
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path), "--json")
     seen = {photograph["name"]: photograph for photograph in outcome.document["photographs"]}
     assert {name: photograph["expected"] for name, photograph in seen.items()} == PHOTOGRAPHS
     assert [photograph["found"] for photograph in seen.values()] == [True] * 3
@@ -90,11 +90,11 @@ def test_the_document_has_the_detections(edgetrain_, playing, tmp_path):
 
 def test_what_is_not_found_is_a_failure_with_everything_kept(edgetrain_, playing, tmp_path):
     playing.sees = [0, 0, 0]
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path))
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert (outcome.code, outcome.sentence) == (1, "the detector found no cat in chelsea and no coffee cup in coffee")
     assert (tmp_path / "coffee-boxes.jpg").exists()
     playing.asked = 0
-    again = edgetrain_("demo-see", "--out", str(tmp_path), "--json")
+    again = edgetrain_("demo", "see", "--out", str(tmp_path), "--json")
     assert (again.code, [photograph["found"] for photograph in again.document["photographs"]]) == (
         1,
         [True, False, False],
@@ -108,7 +108,7 @@ def test_it_stays_until_ctrl_c_which_is_no_failure(edgetrain_, playing, tmp_path
         raise KeyboardInterrupt
 
     monkeypatch.setattr(sharing.time, "sleep", pressed)
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path), "--stay")
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path), "--stay")
     assert outcome.code == 0, outcome.stderr
     assert "http://127.0.0.1:2/ - sign in as ada with the password Made-up-1" in outcome.stderr
     assert playing.process.events[-2:] == ["Ctrl-C", "stop"]
@@ -123,14 +123,14 @@ def test_it_stays_until_ctrl_c_which_is_no_failure(edgetrain_, playing, tmp_path
 )
 def test_whatever_ends_it_takes_the_cloud_down(edgetrain_, playing, tmp_path, failure, sentence):
     playing.deployment.failure = failure
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path))
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert (outcome.code, outcome.sentence) == (1, sentence)
     assert playing.process.running == {}
 
 
 def test_missing_packages_are_reported_before_anything_starts(edgetrain_, playing, tmp_path, monkeypatch):
     monkeypatch.setitem(__import__("sys").modules, "skimage", None)
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path))
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert outcome.code == 2
     assert outcome.sentence.endswith(install_command())
     assert playing.process.events == []
@@ -139,7 +139,7 @@ def test_missing_packages_are_reported_before_anything_starts(edgetrain_, playin
 def test_the_browsers_driver_is_only_required_if_there_is_a_browser(edgetrain_, playing, tmp_path, monkeypatch):
     monkeypatch.setattr(demo_see, "find_browser", lambda: "/usr/bin/chromium")
     monkeypatch.setattr("edgetrain.cli.browser.find_spec", lambda _name: None)
-    outcome = edgetrain_("demo-see", "--out", str(tmp_path))
+    outcome = edgetrain_("demo", "see", "--out", str(tmp_path))
     assert (outcome.code, playing.process.events) == (2, [])
     assert "playwright, which controls the browser, is not installed" in outcome.sentence
 

@@ -7,18 +7,171 @@ import sys
 import pytest
 import typer
 
+from edgetrain.checks.run_options import RUN_TOPICS
 from edgetrain.cli.app import CONTENTS, app
+from edgetrain.errors import UsageError
 
 HEAVY = ("boto3", "botocore", "numpy", "pydantic", "tensorflow", "keras", "moto", "aws_cdk", "matplotlib", "sklearn")
+ROOT = typer.main.get_command(app)
 
 
-def test_help_lists_every_command_below_its_heading_in_order(edgetrain_):
-    shown = edgetrain_("--help")
-    assert shown.code == 0
-    expected = [mark for panel, names in CONTENTS.items() for mark in (f"─ {panel} ─", *(f"│ {n} " for n in names))]
-    positions = [shown.stdout.index(mark) for mark in expected]
-    assert positions == sorted(positions)
-    assert "\x1b" not in shown.stdout
+@pytest.fixture
+def help_of(edgetrain_, monkeypatch):
+    """Return a function that gives a command's help at 80 columns."""
+    monkeypatch.setenv("COLUMNS", "80")
+
+    def shown(*words):
+        outcome = edgetrain_(*words, "--help")
+        assert outcome.code == 0
+        return outcome.stdout
+
+    return shown
+
+
+def panels(text):
+    """Return the title of each panel of a help, with the commands or options that begin its rows."""
+    found = re.findall(r"^╭─ (.+?) ─+╮\n(.*?)^╰", text, re.M | re.S)
+    return {title: re.findall(r"^│ (?:-\w, )?(data import|[\w-]+)", rows, re.M) for title, rows in found}
+
+
+def test_the_help_begins_with_what_everybody_needs_and_ends_with_remove(help_of):
+    first, *_, last = panels(help_of()).values()
+    assert first == ["demo", "up", "data import", "federate", "simulate", "report", "predict"]
+    assert last[-1] == "remove"
+
+
+def test_the_help_fits_on_two_screens_with_one_line_for_each_command(help_of):
+    text = help_of()
+    lines = text.splitlines()
+    assert len(lines) <= 60
+    assert max(map(len, lines)) <= 80
+    assert [line for line in lines if line.startswith("│  ")] == []
+    assert "\x1b" not in text
+
+
+def test_the_help_names_every_command_and_option_that_is_not_hidden(help_of):
+    shown = panels(help_of())
+    assert list(shown.items()) == [(panel, list(names)) for panel, names in CONTENTS.items()]
+    listed = {name.split()[0] for names in shown.values() for name in names}
+    assert listed == {name for name, command in ROOT.commands.items() if not command.hidden}
+    assert [option.opts[0] for option in ROOT.params if option.opts[0] not in help_of()] == []
+
+
+def test_owners_have_a_panel_of_their_own(help_of):
+    shown = panels(help_of())
+    assert shown["For the owner of a device or a site"] == ["device", "site"]
+    assert {"devices", "sites"} <= set(shown["For the operator: the deployment"])
+
+
+# --- demonstrations
+
+#: A demonstration's name -> its function `demonstrate`.
+DEMONSTRATIONS = {
+    "federation": "edgetrain.cli.demos.federation.demonstrate",
+    "see": "edgetrain.cli.demos.see.demonstrate",
+    "edge": "edgetrain.cli.demos.browsers.demonstrate",
+    "sites": "edgetrain.cli.demos.sites.demonstrate",
+    "central": "edgetrain.cli.demos.loop.stages.demonstrate",
+}
+HIDDEN = {"demo-see": "see", "demo-edge": "edge", "demo-sites": "sites", "demo-central": "central"}
+
+
+def test_the_demonstrations_are_listed_under_demo_and_their_other_names_are_hidden(help_of):
+    assert panels(help_of("demo"))["Demonstrations"] == list(DEMONSTRATIONS)
+    assert {name for name, command in ROOT.commands.items() if command.hidden} == HIDDEN.keys()
+    assert "demo-" not in help_of()
+
+
+@pytest.mark.parametrize(
+    ("line", "name"), [("demo", "federation"), *((f"demo {name}", name) for name in DEMONSTRATIONS), *HIDDEN.items()]
+)
+def test_every_name_runs_its_demonstration(edgetrain_, monkeypatch, tmp_path, line, name):
+    def demonstrate(out, *_, **__):
+        raise UsageError(f"{name} ran in {out}")
+
+    for target in DEMONSTRATIONS.values():
+        monkeypatch.setattr(target, demonstrate if target == DEMONSTRATIONS[name] else None)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    assert edgetrain_(*line.split(), "--out=~/shown").sentence == f"{name} ran in {tmp_path / 'shown'}"
+
+
+@pytest.mark.parametrize("option", [("--out", "x"), ("--json",)])
+def test_an_option_before_the_name_of_a_demonstration_is_refused(edgetrain_, monkeypatch, option):
+    monkeypatch.setattr(DEMONSTRATIONS["see"], None)
+    outcome = edgetrain_("demo", *option, "see")
+    assert outcome.code == 2
+    assert outcome.sentence == f"{option[0]} stands before the name: expected options after `edgetrain demo see`"
+
+
+def test_no_hidden_name_is_suggested(edgetrain_):
+    sentence = edgetrain_("demos").sentence
+    assert "'demo'" in sentence
+    assert "demo-" not in sentence
+
+
+# --- the options of runs
+
+OF_RUNS = "--rounds --clients-per-round --strategy --epochs --learning-rate --seed"
+#: What `simulate` refuses -> a part of its message.
+REFUSED = {
+    "--devices 2": "devices and sites cannot take part in a simulation",
+    "--sites a,b": "devices and sites cannot take part in a simulation",
+    "--promote": "promote: expected none in a simulation",
+    "--min-devices 1": "min_devices: expected at most the devices",
+    "--device-metrics": "device_metrics: expected it only in a run with devices",
+    "--device-rounds 1 --epsilon 8": "privacy.device_rounds: expected none in a run without devices",
+}
+
+
+@pytest.mark.parametrize(
+    ("name", "usual"),
+    [
+        ("simulate", f"--task --clients --alpha {OF_RUNS} --out"),
+        ("federate", f"--task {OF_RUNS} --devices --sites --detach"),
+        ("plan", f"--task {OF_RUNS} --devices --sites --input"),
+    ],
+)
+def test_ten_usual_options_come_first_and_the_others_by_topic(help_of, name, usual):
+    text = help_of(name)
+    shown = panels(text)
+    assert next(iter(shown.items())) == ("Usual options", usual.split())
+    topics = [topic for topic in RUN_TOPICS if (name, topic) != ("simulate", "Devices and sites")]
+    assert list(shown)[-len(topics) - 1 :] == [*topics, "Other options"]
+    assert max(map(len, shown.values())) <= 12
+    assert "…" not in text
+
+
+def test_only_simulate_hides_options_and_only_those_that_need_a_deployment(help_of):
+    def hidden(name):
+        listed = {option for options in panels(help_of(name)).values() for option in options}
+        return {option.opts[0] for option in ROOT.commands[name].params} - listed
+
+    assert hidden("simulate") == {*(line.split()[0] for line in REFUSED), "--base-version", "--device-wait"}
+    assert hidden("federate") == hidden("plan") == set()
+
+
+@pytest.mark.parametrize(("line", "message"), REFUSED.items())
+def test_a_hidden_option_keeps_its_message(edgetrain_, line, message):
+    outcome = edgetrain_("simulate", "--task", "digits", *line.split())
+    assert outcome.code == 2
+    assert message in outcome.sentence
+
+
+# --- all commands
+
+
+@pytest.mark.parametrize(
+    ("group", "name", "words"),
+    [
+        ("models", "promote", ("what the endpoint serves", "Devices keep their version")),
+        ("models", "rollback", ("what devices run", "The endpoint keeps its version")),
+        ("users", "admin", ("change only runs", "less than operator")),
+        ("users", "operator", ("change runs, models, devices and sites", "includes admin")),
+    ],
+)
+def test_commands_that_are_easily_confused_say_what_they_change(help_of, group, name, words):
+    for text in (help_of(group), help_of(group, name)):
+        assert [part for part in words if part not in " ".join(text.replace("│", "").split())] == []
 
 
 @pytest.mark.parametrize("words", [(), ("runs",), ("models",), ("tasks",), ("data",)])
@@ -33,13 +186,13 @@ def helps(group, *path):
     for name, command in group.commands.items():
         yield (
             " ".join((*path, name)),
-            [command.help, *(getattr(parameter, "help", None) for parameter in command.params)],
+            [command.help, *(parameter.help for parameter in command.params if not parameter.hidden)],
         )
         if hasattr(command, "commands"):
             yield from helps(command, *path, name)
 
 
-HELPS = dict(helps(typer.main.get_command(app)))
+HELPS = dict(helps(ROOT))
 
 
 @pytest.mark.parametrize("name", HELPS)
@@ -51,13 +204,11 @@ def test_help_is_shown_as_it_is_written(edgetrain_, name, monkeypatch):
     assert [part for part in paragraphs if re.sub(r"[\s`]", "", part) not in shown] == []
 
 
-def test_every_command_is_in_a_file_of_its_name_or_a_demonstration():
+def test_every_command_is_in_a_file_of_its_name():
     for commands in CONTENTS.values():
-        for name, command in commands.items():
-            module = getattr(command, "__module__", None)
-            if callable(command) and hasattr(command, "__name__"):
-                file = f"edgetrain.cli.commands.{name.replace('-', '_')}"
-                assert module.startswith("edgetrain.cli.demos.") if name.startswith("demo") else module == file
+        for name, (command, _) in commands.items():
+            if not isinstance(command, typer.Typer):
+                assert command.__module__ == f"edgetrain.cli.commands.{name.split()[0]}"
 
 
 def test_the_version(edgetrain_):
@@ -76,6 +227,7 @@ def test_importing_the_commands_imports_nothing_heavy():
     ("words", "message"),
     [
         (("fedrate",), "federate"),
+        (("demo", "sea"), "'see'"),
         (("federate", "--round", "3"), "--rounds"),
         (("federate", "--rounds", "many"), "--rounds"),
         (("runs", "show"), "RUN"),

@@ -1,4 +1,4 @@
-"""Steps of `edgetrain demo-central`: train, serve, roll out, correct detections, retrain, update over the air."""
+"""Steps of `edgetrain demo central`: train, serve, roll out, correct detections, retrain, update over the air."""
 
 import shutil
 from contextlib import ExitStack
