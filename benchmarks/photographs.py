@@ -64,8 +64,8 @@ TITLES: Final = {
     "small": "the small network, central",
     "central": "central",
     "federated": f"federated, {CAMERAS} unequal cameras",
-    "masked": "the same with masks",
-    "devices": f"{CAMERAS} devices with masks, nothing imported",
+    "masked": "the same with secure aggregation",
+    "devices": f"{CAMERAS} devices with secure aggregation, nothing imported",
     "tuned": "central, with `--tune-backbone`",
 }
 
@@ -204,7 +204,7 @@ def measure(
     model = next(iter(task.models()))
     if named is None:
         print(f"{folder.name}: {source.model_reason}", flush=True)
-        yield "the model that the pictures choose", dict.fromkeys(splits, f"`{model}`"), ""
+        yield "the model that the images choose", dict.fromkeys(splits, f"`{model}`"), ""
     constant = {}
     for column, pictures in splits.items():
         objects = np.stack([objects_of(one.boxes, one.width, one.height, task.y[0].shape[0]) for one in pictures])

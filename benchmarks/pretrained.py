@@ -98,7 +98,7 @@ def main() -> None:
             rows.append(
                 [f"`{name}`", got.classes, size, *precisions, f"{got.seconds:.2f} s", f"{got.peak_megabytes:.0f} MB"]
             )
-    head = ["`--model`", "classes", "file", "AP", "AP50", "processor time for a picture", "peak memory"]
+    head = ["`--model`", "classes", "file", "AP", "AP50", "processor time for an image", "peak memory"]
     show(markdown(head, rows), "pretrained", options.write)
 
 

@@ -206,7 +206,7 @@ class OtherRunOptions(TypedDict, total=False):
         float | None,
         Option(
             EXAMPLE_PRIVACY,
-            "Maximum privacy loss per example over all rounds, by DP-SGD (docs/privacy.md#privacy-for-single-examples). Determines the noise.",
+            "Maximum privacy loss per example over all rounds, by DP-SGD (docs/privacy.md). Determines the noise.",
             "not private",
             field="example_privacy.epsilon",
         ),

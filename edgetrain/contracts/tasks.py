@@ -154,7 +154,7 @@ class ClientSettings(OptimizerSettings):
         description="Adam's second moments are auxiliary tensors of the global model and of an update.",
     )
     example_privacy: ExamplePrivacy | None = optional(
-        "Train by DP-SGD for `steps` steps, and send no loss (docs/privacy.md#privacy-for-single-examples). `batch_size` and `shuffle` are ignored."
+        "Train by DP-SGD for `steps` steps, and send no loss (docs/privacy.md). `batch_size` and `shuffle` are ignored."
     )
     strategy: ClientHalf | None = optional(
         "The client side of the run's strategy. A task cannot set it (docs/strategies.md)."

@@ -1,4 +1,4 @@
-"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/own_trainer.md#read-your-own-files). We never look into it."""
+"""The object that a trainer's `read` has returned, in the place of a client's inputs (docs/own_trainer.md). We never look into it."""
 
 import json
 from collections.abc import Iterator, Mapping

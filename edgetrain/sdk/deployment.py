@@ -354,7 +354,7 @@ class Deployment:
         return tuple(list_runs(self._session.federation))
 
     def verify(self, run_id: str, *, noise: bool = False) -> "VerifiedRunDocument":
-        """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records (docs/security.md#verify-a-run).
+        """Recompute every round of a run from its updates, bit for bit, and check the hash chain of its records (docs/security.md).
 
         A difference raises no error: the result is not `verified`, and its `findings` name each missing or altered object. It is also
         not `verified` if updates have expired or were erased; each such round has the reason in `deleted`.

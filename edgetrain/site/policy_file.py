@@ -30,7 +30,7 @@ OWN_ORDER: Final = (
     "min_steps = 1",
 )
 OWN_READING: Final = (
-    "# The code reads the files itself, and the rules count the items that it returns (docs/own_trainer.md#read-your-own-files)."
+    "# The code reads the files itself, and the rules count the items that it returns (docs/own_trainer.md)."
 )
 PERSONS: Final = '# person_column = "patient_id"  # if a person has several rows: the rules then count people'
 #: Level of a setting in the file -> the settings there.

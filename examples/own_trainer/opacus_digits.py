@@ -1,4 +1,4 @@
-"""DP-SGD by Opacus (docs/privacy.md#privacy-for-single-examples): edgetrain simulate --task opacus_digits.py --clients 3 --example-epsilon 8"""
+"""DP-SGD by Opacus (docs/privacy.md): edgetrain simulate --task opacus_digits.py --clients 3 --example-epsilon 8"""
 
 import warnings
 

@@ -60,7 +60,7 @@ def uncovered_task(spec: TaskSpec) -> str | None:
     if spec.trainer is not None and DP_SGD not in spec.trainer.takes:
         return (
             f"example_privacy cannot cover task {spec.task!r}, which has its own trainer, whose steps Edgetrain cannot clip: let train "
-            f"do DP-SGD itself, with the parameter {DP_SGD} (docs/privacy.md#privacy-for-single-examples), or use privacy for whole clients (--epsilon)"
+            f"do DP-SGD itself, with the parameter {DP_SGD} (docs/privacy.md), or use privacy for whole clients (--epsilon)"
         )
     if spec.statistics:
         return (

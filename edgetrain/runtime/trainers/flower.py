@@ -1,4 +1,4 @@
-"""A trainer's functions for a `ClientApp` or a `NumPyClient` of Flower, which Edgetrain does not import (docs/own_trainer.md#flower-apps)."""
+"""A trainer's functions for a `ClientApp` or a `NumPyClient` of Flower, which Edgetrain does not import (docs/own_trainer.md)."""
 
 import inspect
 import re

@@ -1,4 +1,4 @@
-"""The facts about `facebook/detr-resnet-50`: origin, licence, classes, and the settings of its conversion (docs/predictions.md#pretrained-detectors)."""
+"""The facts about `facebook/detr-resnet-50`: origin, licence, classes, and the settings of its conversion (docs/predictions.md)."""
 
 from typing import Final
 
