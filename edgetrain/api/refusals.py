@@ -51,8 +51,8 @@ CODES: Final[dict[str, Meaning]] = {
     "name_invalid": Meaning(BAD_REQUEST, "`name` is not text of at most 255 characters."),
     "parameter_invalid": Meaning(BAD_REQUEST, "A query parameter is unknown, given twice, or has an invalid value."),
     "version_invalid": Meaning(BAD_REQUEST, "The version is not a whole number of 1 or more."),
-    "picture_empty": Meaning(BAD_REQUEST, "The picture is empty."),
-    "picture_damaged": Meaning(BAD_REQUEST, "The picture cannot be decoded completely."),
+    "picture_empty": Meaning(BAD_REQUEST, "The image is empty."),
+    "picture_damaged": Meaning(BAD_REQUEST, "The image cannot be decoded completely."),
     "input_invalid": Meaning(
         BAD_REQUEST, "The input does not fit the model. The message names the row, the column and what is expected."
     ),
@@ -60,7 +60,7 @@ CODES: Final[dict[str, Meaning]] = {
         BAD_REQUEST, "`objects` is not a list of at most 200 rows [class, xmin, ymin, xmax, ymax]."
     ),
     "class_invalid": Meaning(BAD_REQUEST, "An object's class is not an index into the labels of the version."),
-    "box_invalid": Meaning(BAD_REQUEST, "An object's box is not inside the picture, or has no area."),
+    "box_invalid": Meaning(BAD_REQUEST, "An object's box is not inside the image, or has no area."),
     "decision_invalid": Meaning(BAD_REQUEST, "`decision` is neither accept nor reject."),
     "not_a_reviewer": Meaning(FORBIDDEN, "The caller is not a reviewer (`edgetrain users reviewer NAME`)."),
     "task_not_found": Meaning(NOT_FOUND, "The task does not exist, or has no published or no promoted version."),
@@ -81,7 +81,7 @@ CODES: Final[dict[str, Meaning]] = {
     ),
     "token_used": Meaning(CONFLICT, "The token was already used for a change; each change requires a new token."),
     "sent_picture_not_found": Meaning(
-        NOT_FOUND, "There is no stored picture with this id, or it has expired: send the file."
+        NOT_FOUND, "There is no stored image with this id, or it has expired: send the file."
     ),
     "feedback_not_found": Meaning(NOT_FOUND, "The task has no feedback with this id."),
     "run_not_found": Meaning(NOT_FOUND, "There is no run with this id."),
@@ -121,9 +121,9 @@ CODES: Final[dict[str, Meaning]] = {
     "update_late": Meaning(CONFLICT, "The round has enough updates, is past its deadline, or has ended."),
     **{code_of_update(error.__name__): Meaning(BAD_REQUEST, error.__doc__ or "") for error in UPDATES},
     "update_too_large": Meaning(TOO_LARGE, "The update is larger than possible for this model."),
-    "input_too_large": Meaning(TOO_LARGE, "The body has more than 4 MB, too many instances, or too large a picture."),
-    "picture_too_large": Meaning(TOO_LARGE, "The picture is larger than 4.5 MB."),
-    "picture_dimensions": Meaning(TOO_LARGE, "The picture has more than 4096 pixels on a side."),
+    "input_too_large": Meaning(TOO_LARGE, "The body has more than 4 MB, too many instances, or too large an image."),
+    "picture_too_large": Meaning(TOO_LARGE, "The image is larger than 4.5 MB."),
+    "picture_dimensions": Meaning(TOO_LARGE, "The image has more than 4096 pixels on a side."),
     "picture_type": Meaning(
         UNSUPPORTED, "The content is neither a JPEG nor a PNG image, regardless of its name and type."
     ),
@@ -133,7 +133,7 @@ CODES: Final[dict[str, Meaning]] = {
     "endpoint_failed": Meaning(UNAVAILABLE, "The endpoint returned an error."),
     "endpoint_unavailable": Meaning(UNAVAILABLE, "The endpoint does not respond."),
     "storage_unavailable": Meaning(
-        UNAVAILABLE, "A bucket is unavailable, so that an object cannot be read or the picture cannot be stored."
+        UNAVAILABLE, "A bucket is unavailable, so that an object cannot be read or the image cannot be stored."
     ),
     "too_slow": Meaning(UNAVAILABLE, "The request was not completed within 25 seconds."),
 }
