@@ -15,6 +15,7 @@ from edgetrain import limits
 from edgetrain.contracts import Contract
 from edgetrain.errors import RequestRefused
 
+Item = TypeVar("Item")
 Message = TypeVar("Message", bound=Contract)
 
 #: More parameters than any route has; the parser counts them before it splits the query.
@@ -118,6 +119,20 @@ def read_query(request: Request, kind: type[Message]) -> Message:
         raise _wrong(f"{name} is {found}: expected {_described(name, properties_of(kind)[name])}") from error
 
 
+def page_after(items: Mapping[str, Item], last: str | None, size: int) -> tuple[list[Item], str | None]:
+    """Return the page of items that follows the id `last`, and the value of `next` for the page after it.
+
+    Raises:
+        RequestRefused: no item has this id.
+    """
+    ids = list(items)
+    if last is not None:
+        if last not in items:
+            raise _wrong(f"next is {shown(last)}: expected the value of next from a previous page")
+        ids = ids[ids.index(last) + 1 :]
+    return [items[one] for one in ids[:size]], ids[size - 1] if len(ids) > size else None
+
+
 @cache
 def properties_of(kind: type[Contract]) -> dict[str, dict[str, Any]]:
     """Return the schema of each field of a query, without null, which a query cannot express."""
@@ -147,6 +162,8 @@ def _described(name: str, schema: Mapping[str, Any]) -> str:
         return (
             f"a {'whole ' if schema['type'] == 'integer' else ''}number from {schema['minimum']} to {schema['maximum']}"
         )
+    if name == "ids":
+        return f"at most {limits.RUNS_PAGE} ids, separated by commas"
     return "the value of next from a previous page" if name == "next" else "a name of letters, digits, - and _"
 
 

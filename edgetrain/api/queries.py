@@ -12,6 +12,8 @@ from edgetrain.keys import ID_PATTERN
 TASK: Final[dict[str, Any]] = {"type": "string", "pattern": ID_PATTERN}
 VERSION: Final[dict[str, Any]] = {"type": "integer", "minimum": 1, "maximum": 10**9 - 1}
 NEXT: Final = "Value of `next` from the previous page"
+NAME: Final = "[A-Za-z0-9_-]{1,64}"
+PART_OF_NAME: Final = f"^{NAME}$"
 #: The route checks these two itself, because they have error codes of their own.
 TaskName = Annotated[str, WithJsonSchema(TASK)]
 VersionText = Annotated[str, WithJsonSchema(VERSION)]
@@ -69,7 +71,25 @@ class RunsQuery(Contract):
     """`GET /runs`."""
 
     task: Identifier | None = Field(default=None, description="Only runs of this task")
+    search: str | None = Field(
+        default=None, pattern=PART_OF_NAME, description="Only runs whose id or task contains this, in any case"
+    )
+    ids: str | None = Field(
+        default=None,
+        pattern=f"^{NAME}(,{NAME}){{0,{limits.RUNS_PAGE - 1}}}$",
+        description="Only these runs, separated by commas. The response has the settings in which they differ",
+    )
+    sort: Literal["newest", "oldest", "name", "task", "rounds", "result"] = Field(
+        default="newest",
+        description="The order. `rounds`: the most finished ones first. `result`: each task's best first",
+    )
     next: Identifier | None = Field(default=None, description=NEXT)
+
+
+class OptionsQuery(Contract):
+    """`GET /plans/options`."""
+
+    like: Identifier | None = Field(default=None, description="A run whose settings a new one should have")
 
 
 class RunQuery(Contract):
@@ -84,7 +104,7 @@ class FleetQuery(Contract):
     """`GET /devices` and `GET /sites`."""
 
     prefix: str | None = Field(
-        default=None, pattern="^[A-Za-z0-9_-]{1,64}$", description="Only names that begin with this, case-sensitive"
+        default=None, pattern=PART_OF_NAME, description="Only names that begin with this, case-sensitive"
     )
     limit: int = Field(
         default=limits.DEFAULT_FLEET_PAGE, ge=1, le=limits.FLEET_PAGE, description="Maximum number on a page"

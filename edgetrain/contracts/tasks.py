@@ -280,6 +280,8 @@ class FrozenWeight(Contract):
     axes: tuple[int, ...]
 
 
+#: Ends each message about numbers that have grown too large, if the task has a learning rate.
+RATE_ADVICE: Final = " (a smaller learning rate may help)"
 #: In place of the input of a task whose trainer reads its own data. It is not written to `task.json`.
 NO_INPUT: Final = TensorSpec(name="x", shape=(0,))
 
@@ -379,7 +381,7 @@ class TaskSpec(Contract):
     def rate_advice(self) -> str:
         """Return the end of a message about numbers that have grown too large; empty for a trainer without a learning rate."""
         has_rate = self.trainer is None or "learning_rate" in self.trainer.takes
-        return " (a smaller learning rate may help)" if has_rate else ""
+        return RATE_ADVICE if has_rate else ""
 
     @property
     def own_metrics(self) -> tuple[str, ...]:

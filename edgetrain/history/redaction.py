@@ -67,7 +67,7 @@ def redact_run(facts: RunFacts) -> RunFacts:
         facts,
         cause=facts.cause
         and f"the message may be about a client's data; the operator finds it with: edgetrain runs show {facts.run_id}",
-        record=facts.record.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}),
+        record=redact_record(facts.record),
         data=_index(facts.data),
         rounds=tuple(redact_round(facts.record, round_) for round_ in facts.rounds),
         open_round=None,
@@ -75,6 +75,11 @@ def redact_run(facts: RunFacts) -> RunFacts:
         head_sha256=None,
         conditions=conditions_of_run(facts.record, model, facts.data),
     )
+
+
+def redact_record(run: RunRecord) -> RunRecord:
+    """Return a run's record, and that of a run with differential privacy without the id of its data, which is their checksum."""
+    return run.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}) if run.is_protected else run
 
 
 def _is_private(run: RunRecord, summary: RoundSummary) -> bool:
@@ -86,7 +91,7 @@ def _without_checksums(facts: RunFacts) -> RunFacts:
     source = {name: value for name, value in facts.data.source.items() if name in OPTIONS}
     return replace(
         facts,
-        record=facts.record.model_copy(update={"dataset_id": LEFT_OUT, "index_key": LEFT_OUT}),
+        record=redact_record(facts.record),
         data=facts.data.model_copy(update={"dataset_id": LEFT_OUT, "source": source, "examples_per_label": ()}),
         head_sha256=None,
         conditions=conditions_of_run(facts.record, None, None),

@@ -1,7 +1,7 @@
 """Compare several runs in one HTML file: their curves in one chart, and the differences between them."""
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Iterable, Sequence
+from typing import Final
 
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.metrics import means_words
@@ -10,10 +10,10 @@ from edgetrain.history.redaction import redact_run
 from edgetrain.reporting import numbers, prices
 from edgetrain.reporting.charts import DASHES, Chart, Line, Point, draw
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
+from edgetrain.reporting.differences import differences
 from edgetrain.reporting.markup import Markup, element, folded, table
 from edgetrain.reporting.page import badges, document
 from edgetrain.reporting.sections import section
-from edgetrain.reporting.work import pairs
 
 #: As many lines as there are different dashes and marks.
 MOST_RUNS: Final = len(DASHES)
@@ -137,22 +137,14 @@ def _results(runs: Sequence[RunFacts]) -> Markup:
 
 
 def _differences(runs: Sequence[RunFacts]) -> Markup:
-    settings = [dict(pairs(_settings(run))) for run in runs]
-    names = list(dict.fromkeys(name for values in settings for name in values))
-    differing = [name for name in names if len({values.get(name) for values in settings}) > 1]
+    differing = differences([run.record for run in runs])
     if not differing:
         return section(
             "differ", "Differences", element("p", "None: the runs have the same settings, data and program.")
         )
     columns = ["setting", *(run.run_id for run in runs)]
-    rows = [[name, *(values.get(name, "-") for values in settings)] for name in differing]
+    rows = [[name, *(values.get(run.run_id, "-") for run in runs)] for name, values in differing.items()]
     return section("differ", "Differences", table("Settings that differ", columns, rows))
-
-
-def _settings(run: RunFacts) -> Mapping[str, Any]:
-    run_input = run.record.input.model_dump(mode="json", exclude={"client", "run_id"})
-    made_of = {"data": run.record.dataset_id, "program": run.record.program_id, "code": run.record.code_version}
-    return {**run_input, "client": run.record.client.model_dump(mode="json"), **made_of}
 
 
 def _costs(runs: Sequence[RunFacts]) -> Markup:

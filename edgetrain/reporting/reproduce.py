@@ -17,8 +17,8 @@ OPTIONS: Final = {"task": "--task"} | {name: option for name, option in FLAGS.it
 ALWAYS: Final = ("task", "rounds", "clients_per_round", "seed", "run_id")
 
 
-def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -> str:
-    """Return the command that starts a run with exactly this input. `defaults` are the task's own."""
+def stated_fields(run_input: RunInput, *, names_strategy: bool) -> dict[str, Any]:
+    """Return the fields that have to be given to get exactly this input, by their dotted names. `names_strategy`: even FedAvg."""
     wanted = flat(run_input.model_dump(mode="json", exclude_none=True))
     usual = flat(RunInput(task=run_input.task, sites=run_input.sites).model_dump(mode="json", exclude_none=True))
     usual["round_timeout_seconds"] = run_input.default_deadline
@@ -28,10 +28,15 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
         del usual["strategy.server_learning_rate"]
     if own.schedule is not None and strategy.schedule is None:
         wanted["strategy.schedule"], usual["strategy.schedule"] = None, own.schedule
-    always = {*ALWAYS, "sites", *(() if defaults is None else ["strategy.name"])} - (
+    always = {*ALWAYS, "sites", *(["strategy.name"] if names_strategy else [])} - (
         {"clients_per_round"} if run_input.sites else set()
     )
-    typed = {name: value for name, value in wanted.items() if name in always or usual.get(name) != value}
+    return {name: value for name, value in wanted.items() if name in always or usual.get(name) != value}
+
+
+def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -> str:
+    """Return the command that starts a run with exactly this input. `defaults` are the task's own."""
+    typed = stated_fields(run_input, names_strategy=defaults is not None)
     words, rest = ["edgetrain", "federate"], {}
     for name, value in typed.items():
         if name in OPTIONS and value is not False:
@@ -42,7 +47,7 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
             rest[name] = value
     if not rest:
         return shlex.join(words)
-    document = json.dumps(_nested(rest), ensure_ascii=True)
+    document = json.dumps(nested(rest), ensure_ascii=True)
     return f"{shlex.join([*words, '--input', '-'])} <<< {shlex.quote(document)}"
 
 
@@ -99,7 +104,8 @@ def flat(document: Mapping[str, Any], under: str = "") -> dict[str, Any]:
     return fields
 
 
-def _nested(flat: Mapping[str, Any]) -> dict[str, Any]:
+def nested(flat: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the document whose fields have these dotted names."""
     document: dict[str, Any] = {}
     for name, value in flat.items():
         *path, last = name.split(".")

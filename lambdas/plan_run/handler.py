@@ -1,8 +1,9 @@
-"""Routes POST /plans and GET /plans/options: `edgetrain.api.runs.plan_run`."""
+"""Routes POST /plans and GET /plans/options: `edgetrain.api.runs.plan_run` and `plan_options`."""
 
 from functools import partial
 
-from edgetrain.api.runs.plan_run import get_plan_options, plan_run
+from edgetrain.api.runs.plan_options import get_plan_options
+from edgetrain.api.runs.plan_run import plan_run
 from edgetrain.lambda_entry.lambda_runtime import PROMPT, client
 from edgetrain.lambda_entry.route_entry import serve_routes
 from edgetrain.lambda_entry.state_entry import describe_executions, round_stores

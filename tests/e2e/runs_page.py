@@ -30,7 +30,7 @@ class RunsPage:
 
     def fill(self, **fields: int | str) -> None:
         """Fill in the form for a run of digits. The keyword `Imported_clients_per_round` sets the field of that name."""
-        if not self.page.url.endswith("#new-run"):
+        if "#new-run" not in self.page.url:
             self.page.get_by_role("link", name="Start a run").click()
         for name, value in {"Task": TASK, **fields}.items():
             field = self.page.get_by_label(name.replace("_", " "), exact=True)

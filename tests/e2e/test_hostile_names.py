@@ -71,9 +71,11 @@ CHANGE = {
     "details": {NAME: NAME},
     "result": "refused",
 }
+DEFAULTS = {"rounds": 1, "seed": 0, "client": {}}
 PART = quote(NAME, safe="'()")
 ANSWERS: dict[str, Any] = {
-    "/runs": {"runs": [RUN]},
+    "/runs": {"runs": [RUN], "differences": [{"setting": NAME, "values": {NAME: NAME}}]},
+    "/runs/other": {"run": {**RUN, "run_id": "other"}, "rounds": [], "after": 0, "more": False},
     f"/runs/{PART}": {"run": RUN, "rounds": [ROUND], "after": 1, "more": False},
     f"/runs/{PART}/details": {
         "run_id": NAME,
@@ -84,7 +86,10 @@ ANSWERS: dict[str, Any] = {
         "site_count": 1,
     },
     "/plans/options": {
-        "tasks": [{"task": NAME, "title": NAME, "clients": 0, "has_trainer": False, "sites": [NAME]}],
+        "tasks": [
+            {"task": NAME, "title": NAME, "clients": 0, "has_trainer": False, "sites": [NAME], "defaults": DEFAULTS}
+        ],
+        "like": {"task": NAME, "rounds": 1, "sites": [NAME], NAME: NAME},
         "strategies": [NAME],
     },
     "/plans": {"refusal": NAME},
@@ -122,7 +127,9 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     stays_text(tab, ".facts")
     expect(tab).to_have_title(f"Run {NAME} - Edgetrain")
     for link, part in {
+        f"compare/{PART},other": "#differences td",
         "new-run": "#estimate",
+        f"new-run/{PART}": "fieldset.fields > .tick:has-text(': ')",
         "sites": "#at-sites td[data-title=Software]",
         "changes": "#at-changes td[data-title=Details]",
         "models": "#at-models tbody",

@@ -29,7 +29,7 @@ def test_a_run_is_watched_to_its_end(site: Site, see: Open, player: Player) -> N
     assert not page.page.get_by_role("main").filter(has_text="client-").count()
     expect(figure(page.page, "cost")).to_contain_text("$0.0")
     expect(figure(page.page, "updates accepted")).to_contain_text("12")
-    for name in ("Stop", "Resume", "Report"):
+    for name in ("Stop", "Resume", "Report", "Start a run like this"):
         expect(page.page.get_by_role("main").get_by_text(name, exact=True)).to_be_hidden()
     page.page.reload()
     page.says("Finished after 3 rounds.")
@@ -107,6 +107,42 @@ def test_a_private_run_from_its_estimate_to_its_report(site: Site, see: Open, pl
     )
     expect(page.page.locator("#compared figure").first.locator("polyline[points*=',']")).to_have_count(2)
     assert page.page.url.endswith("#compare/private,not-private")
+
+
+def test_a_diverged_run_is_repeated_with_a_smaller_rate_and_compared(site: Site, see: Open, player: Player) -> None:
+    """The second run keeps the settings that have no field, and those of its strategy only while that is chosen."""
+    client = {"learning_rate": 100, "shuffle": False}
+    given = {"rounds": 1, "clients_per_round": 2, "seed": 5, "max_update_norm": 20}
+    strategy = {"name": "fedavgm", "momentum": 0.5}
+    assert player.play("rate-huge", client=client, strategy=strategy, **given).status == "FAILED"
+    page = RunsPage(see(person=site.admin).page)
+    tab = page.page
+    page.run("rate-huge").click()
+    expect(tab.get_by_role("region", name="Status")).to_contain_text('Choose "Start a run like this"')
+    tab.get_by_role("link", name="Start a run like this").click()
+    expect(tab.get_by_label("Learning rate")).to_have_value("100")
+    expect(tab.get_by_label("Batch size")).to_have_attribute("placeholder", re.compile(r"^\d+ \(default\)"))
+    expect(tab.get_by_label("max_update_norm: 20")).to_be_checked()
+    page.fill(Strategy="fedavg", Name="rate-huge")
+    expect(tab.get_by_label("strategy.momentum: 0.5")).not_to_be_checked()
+    tab.get_by_role("button", name="Start", exact=True).click()
+    expect(page.estimate).to_contain_text("another run has this name")
+    expect(tab.get_by_role("dialog")).to_be_hidden()
+    page.fill(Strategy="fedavgm", Name="rate-small", Learning_rate="0.05")
+    assert page.start() == "rate-small"
+    page.says("Finished after 1 round")
+
+    page.list()
+    tab.goto(f"{site.url}/#compare/rate-huge,rate-small")
+    differing = tab.get_by_role("table", name="Settings that differ").locator("tbody tr > *")
+    expect(differing).to_have_text(["client.learning_rate", "100", "0.05"])
+    names = tab.get_by_role("table", name="Runs").get_by_role("link")
+    tab.get_by_label("Name or task contains").fill("RATE-")
+    tab.keyboard.press("Enter")
+    expect(tab.locator("#runs-place")).to_have_text("2 runs.")
+    expect(names).to_have_text(["rate-small", "rate-huge"])
+    tab.get_by_label("Sort by").select_option("oldest")
+    expect(names).to_have_text(["rate-huge", "rate-small"])
 
 
 def test_a_round_that_waits_says_for_whom(see: Open, player: Player) -> None:

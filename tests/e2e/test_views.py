@@ -62,8 +62,10 @@ def axe(page: Page) -> list[str]:
 
 @pytest.fixture(scope="module")
 def run(player):
-    """Return a completed run whose clients tested the models."""
+    """Complete a run whose clients tested the models, and one with other settings."""
     assert player.play("seen", rounds=4, clients_per_round=5, evaluation_clients=10).status == "SUCCEEDED"
+    faster = {"strategy": {"name": "fedadam"}, "client": {"learning_rate": 0.2}}
+    assert player.play("seen-again", rounds=2, clients_per_round=2, **faster).status == "SUCCEEDED"
 
 
 @pytest.mark.usefixtures("second_detector", "run")
@@ -123,9 +125,15 @@ def test_the_views_of_runs_and_models(site, see, screen):
     tab = see(person=site.operator, **SCREENS[screen]).page
     runs = RunsPage(tab)
     tab.locator("#compared figure").first.wait_for()
+    tab.get_by_role("heading", name="Settings that differ").wait_for()
     look.at("runs", tab)
+    runs.run("seen-again").click()
+    tab.get_by_role("link", name="Start a run like this").click()
+    expect(runs.estimate).to_contain_text("cost")
+    look.at("run-like", tab)
+    runs.list()
     runs.run("seen").click()
-    tab.get_by_role("heading", name="Settings").wait_for()
+    tab.get_by_role("heading", name="Settings", exact=True).wait_for()
     look.at("run", tab)
     runs.list()
     runs.fill(Differential_privacy="privacy")

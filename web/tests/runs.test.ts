@@ -2,8 +2,8 @@
 
 import { beforeEach, expect, test, vi } from "vitest";
 import { curvesOf, curveWords, spreadWords } from "../src/console/runs/curves";
-import { type Choices, inputOf } from "../src/console/runs/run_input";
-import { suggested, withNewest, withOlder } from "../src/console/runs/run_rows";
+import { type Choices, choicesOf, inputOf } from "../src/console/runs/run_input";
+import { selectionOf, suggested } from "../src/console/runs/run_rows";
 import { type Details, type Live, type Round, type Run, Runs } from "../src/console/runs/runs";
 import { type WatchedRun, watchDetails, watchRun } from "../src/console/runs/watcher";
 import {
@@ -146,8 +146,17 @@ test("fetches the list page by page", async () => {
   ];
   const page = await runs.page(null);
   expect(page.runs.map(({ run_id: id, rounds_done: done, rounds }) => [id, done, rounds])).toEqual([["first", 1, 3]]);
-  expect(await runs.page(page.next)).toEqual({ runs: [], next: null });
-  expect(service.requests).toEqual(["GET /runs", "GET /runs?next=first"]);
+  expect(await runs.page(page.next)).toEqual({ runs: [], next: null, total: 0, is_complete: true, differences: [] });
+  await runs.page("first", selectionOf("lr", "result"));
+  await runs.page(null, selectionOf("", "newest"));
+  await runs.differences(["a", "b"]);
+  expect(service.requests).toEqual([
+    "GET /runs",
+    "GET /runs?next=first",
+    "GET /runs?search=lr&sort=result&next=first",
+    "GET /runs",
+    "GET /runs?ids=a%2Cb",
+  ]);
 });
 
 test("sends an administrator's requests", async () => {
@@ -389,6 +398,7 @@ const CHOICES: Choices = {
     waitSeconds: 60,
   },
   ...{ privacy: "", epsilon: 8, clipNorm: 1, masked: false, promote: false, budget: null },
+  ...{ seed: null, client: {}, carried: [] },
 };
 const IMPORTED = { clients_per_round: 8, evaluation_clients: 0 };
 
@@ -406,6 +416,20 @@ test.each<[Partial<Choices>, object]>([
     { name: "a", strategy: "fedadam", budget: 2 },
     { ...IMPORTED, run_id: "a", strategy: { name: "fedadam" }, budget_dollars: 2 },
   ],
+  [
+    { seed: 0, client: { learning_rate: 0.5 } },
+    { ...IMPORTED, seed: 0, client: { learning_rate: 0.5 } },
+  ],
+  [
+    {
+      client: { epochs: 2 },
+      carried: [
+        { path: ["client", "epochs"], value: 9 },
+        { path: ["client", "shuffle"], value: false },
+      ],
+    },
+    { ...IMPORTED, client: { epochs: 2, shuffle: false } },
+  ],
   [{ privacy: "privacy" }, { ...IMPORTED, privacy: { epsilon: 8, clip_norm: 1 } }],
   [
     { privacy: "example_privacy", clipNorm: null },
@@ -413,6 +437,33 @@ test.each<[Partial<Choices>, object]>([
   ],
 ])("the form's choices become a run's input: %j", (choices, input) => {
   expect(inputOf({ ...CHOICES, ...choices })).toEqual({ task: "digits", rounds: 3, ...input });
+});
+
+test.each<[object, string[]]>([
+  [{ ...IMPORTED, client: { learning_rate: 5, epochs: 2 }, promote: true, budget_dollars: 1 }, ["client.epochs"]],
+  [
+    { ...IMPORTED, cohorts: [["a"], ["b"]], device_wait_seconds: 9, target: { metric: "loss", value: 0 } },
+    ["cohorts", "device_wait_seconds", "target.metric", "target.value"],
+  ],
+  [
+    { cohort: { lambda: 0, device: 3 }, evaluation_clients: 2, strategy: { name: "fedmuon", schedule: null } },
+    ["strategy.schedule"],
+  ],
+  [
+    {
+      sites: ["north"],
+      device_wait_seconds: 9,
+      secure_aggregation: true,
+      privacy: { noise_multiplier: 2, clip_norm: 3 },
+    },
+    ["privacy.noise_multiplier"],
+  ],
+  [{ ...IMPORTED, privacy: { epsilon: 2 }, example_privacy: { epsilon: 1 } }, ["example_privacy.epsilon"]],
+])("the form gives an earlier run's input back whole: %j", (fields, carried) => {
+  const input = { task: "digits", rounds: 3, seed: 4, strategy: { name: "fedavg" }, ...fields };
+  const choices = choicesOf(input, ["learning_rate"]);
+  expect(choices.carried.map(({ path }) => path.join("."))).toEqual(carried);
+  expect(inputOf(choices)).toEqual(input);
 });
 
 test("an estimate's figures", async () => {
@@ -439,13 +490,8 @@ test("an estimate's figures", async () => {
   expect(shown[3]?.[2]).toContain("per example");
 });
 
-test("the list keeps older pages when it is refreshed, unless runs could be missing between them", async () => {
+test("the newest measured runs of one task are compared at first", async () => {
   const { run } = await progressWith({ result: { shown: ACCURACY, value: 0.5 } });
-  const page = (ids: string, next: string | null) => ({ runs: [...ids].map((id) => ({ ...run, run_id: id })), next });
-  const loaded = withOlder(page("dc", "c"), page("cba", null));
-  expect(loaded).toEqual(page("dcba", null));
-  expect(withNewest(loaded, page("ed", "d"))).toEqual(page("edcba", null));
-  expect(withNewest(loaded, page("gf", "f"))).toEqual(page("gf", "f"));
   const others = [{ result: null }, {}, { task: "other" }, { rounds_done: 5000 }, {}];
   expect(suggested(others.map((changed, id) => ({ ...run, ...changed, run_id: String(id) })))).toEqual(["1", "4"]);
 });

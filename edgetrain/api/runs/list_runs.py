@@ -1,43 +1,71 @@
-"""`GET /runs`: list the runs with their status in pages, newest first."""
+"""`GET /runs`: search and sort the runs, and list them with their status in pages."""
 
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 from edgetrain import limits
 from edgetrain.api.callers import is_admin
-from edgetrain.api.http import NO_STORE, Request, Response, read_query, shown
+from edgetrain.api.http import Request, Response, fresh, page_after, read_query
 from edgetrain.api.queries import RunsQuery
-from edgetrain.api.runs.messages import RunList
+from edgetrain.api.runs.messages import RunList, RunResult
 from edgetrain.api.runs.status import Runs, measured_rounds
 from edgetrain.api.runs.watched_rounds import AT_ONCE, WatchedRounds
-from edgetrain.errors import RequestRefused
+from edgetrain.contracts import RunRow
 
 
 def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
-    """Return one page. `task` selects runs, `next` is the value from the previous page.
+    """Return one page of the runs that the query selects.
 
     The state table sorts rows by id and not by time, so all rows are read and sorted here: a thousand runs are half a megabyte, one
-    request. Status, privacy and metric are looked up only for the runs on the page.
+    request. Status and privacy are looked up only for the runs on the page, and so are results, unless they determine the order.
 
     Raises:
         RequestRefused: a parameter is wrong.
     """
-    query = read_query(request, RunsQuery)
-    rows = [row for row in runs.rows() if query.task in (None, row.task)]
-    if query.next is not None:
-        ids = [row.run_id for row in rows]
-        if query.next not in ids:
-            raise RequestRefused(
-                f"next is {shown(query.next)}: expected the value of next from a previous page",
-                code="parameter_invalid",
-            )
-        rows = rows[ids.index(query.next) + 1 :]
-    page, admin = rows[: limits.RUNS_PAGE], is_admin(request)
+    query, admin = read_query(request, RunsQuery), is_admin(request)
+    rows = [row for row in runs.rows() if _is_selected(row, query)]
+    results = rounds.results({row.run_id: measured_rounds(row) for row in rows}) if query.sort == "result" else {}
+    rows.sort(key=_order(query.sort, results))
+    page, following = page_after({row.run_id: row for row in rows}, query.next, limits.RUNS_PAGE)
     states = [runs.settled(row) for row in page]
     entries = [runs.entry(state, admin=admin) for state in states]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        described = tuple(pool.map(rounds.described, entries, map(measured_rounds, states)))
-    reply = RunList(
-        runs=described,
-        next=page[-1].run_id if len(rows) > len(page) else None,
+        described = tuple(pool.map(rounds.described, entries, (measured_rounds(state.row) for state in states)))
+    recorded = [entry.run_id for entry in described if entry.strategy is not None]
+    return fresh(
+        RunList(
+            runs=described,
+            next=following,
+            total=len(rows),
+            is_complete=query.sort != "result" or len(results) == len(rows),
+            differences=() if query.ids is None else rounds.differences(recorded, admin=admin),
+        )
     )
-    return Response(200, reply, {"Cache-Control": NO_STORE})
+
+
+def _is_selected(row: RunRow, query: RunsQuery) -> bool:
+    return (
+        query.task in (None, row.task)
+        and (query.ids is None or row.run_id in query.ids.split(","))
+        and (query.search or "").lower() in f"{row.run_id} {row.task}".lower()
+    )
+
+
+def _order(sort: str, results: Mapping[str, RunResult | None]) -> Callable[[RunRow], Any]:
+    """Return the key by which rows are sorted. Equal ones stay newest first."""
+
+    def by_result(row: RunRow) -> tuple[bool, str, str, float]:
+        if (result := results.get(row.run_id)) is None:
+            return True, "", "", 0
+        return False, row.task, result.shown.name, result.value if result.shown.is_error else -result.value
+
+    orders: dict[str, Callable[[RunRow], Any]] = {
+        "newest": lambda _: 0,
+        "oldest": lambda row: (row.created_at, row.run_id),
+        "name": lambda row: row.run_id.lower(),
+        "task": lambda row: row.task.lower(),
+        "rounds": lambda row: -row.rounds_done,
+        "result": by_result,
+    }
+    return orders[sort]

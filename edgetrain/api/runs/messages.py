@@ -61,6 +61,11 @@ class RunEntry(Contract):
     stopped_at: str | None = Field(description="null if the run is running, or ended more than 90 days ago.")
     model_version: int | None = Field(description="The published version.")
     error: str | None = Field(description="Message of the error, if the run failed.")
+    has_diverged: bool = Field(
+        default=False,
+        exclude_if=lambda has_diverged: not has_diverged,
+        description="For administrators: true if it failed because numbers grew too large. Otherwise left out.",
+    )
     strategy: str | None = Field(default=None, description="Null while the run is being started, or if it was refused.")
     is_masked: bool = Field(default=False, description="True with secure aggregation.")
     has_peers: bool = Field(
@@ -75,11 +80,26 @@ class RunEntry(Contract):
     )
 
 
+class Difference(Contract):
+    """A setting in which runs differ, as in the report that compares them."""
+
+    setting: str = Field(examples=["client.learning_rate"])
+    values: dict[str, str] = Field(description="By run. A run that does not have the setting is left out.")
+
+
 class RunList(Contract):
-    """Some runs, newest first. `next` is for the following page; null: this is the last page."""
+    """Some runs, by default newest first. `next` is for the following page; null: this is the last page."""
 
     runs: tuple[RunEntry, ...]
     next: Identifier | None
+    total: int = Field(default=0, ge=0, description="Number of runs on all pages.")
+    is_complete: bool = Field(
+        default=True,
+        description="False if there was no time to read all results for `sort=result`. The others come last; ask again for them.",
+    )
+    differences: tuple[Difference, ...] = Field(
+        default=(), description="With `ids`. Only administrators get the names of sites and clients."
+    )
 
 
 class Spread(Contract):

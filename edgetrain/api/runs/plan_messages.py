@@ -1,5 +1,7 @@
 """The API's responses about runs that have not started."""
 
+from typing import Any
+
 from pydantic import Field
 
 from edgetrain.contracts import Contract, Identifier
@@ -14,6 +16,16 @@ class TaskBudget(Contract):
     delta: float
 
 
+class TaskDefaults(Contract):
+    """What a run of a task gets if its input leaves it open."""
+
+    rounds: int
+    seed: int
+    client: dict[str, float | None] = Field(
+        description="`learning_rate`, `epochs` and `batch_size`, if the task takes them. Null if `steps` or `full_batch` replaces it."
+    )
+
+
 class StartableTask(Contract):
     """A task with a training program, and who can train it."""
 
@@ -23,6 +35,7 @@ class StartableTask(Contract):
     has_trainer: bool = Field(description="True if it has its own training code, which only devices and sites run.")
     budget: TaskBudget | None
     sites: tuple[Identifier, ...] = Field(description="Those that have joined for it, and are not suspended.")
+    defaults: TaskDefaults
 
 
 class PlanOptions(Contract):
@@ -30,6 +43,9 @@ class PlanOptions(Contract):
 
     tasks: tuple[StartableTask, ...]
     strategies: tuple[str, ...]
+    like: dict[str, Any] | None = Field(
+        default=None, description="With `like`: the input of a new run with all settings of that run."
+    )
 
 
 class Estimate(Contract):
@@ -52,6 +68,11 @@ class RunPlan(Contract):
     """The estimate for a run that starts now, or the reason why it would be refused."""
 
     refusal: str | None = Field(default=None, description="Why it would be refused. All other fields are then null.")
+    is_name_taken: bool = Field(
+        default=False,
+        exclude_if=lambda is_taken: not is_taken,
+        description="True, also with a refusal, if a run has this `run_id`, so that no new one would start. Otherwise left out.",
+    )
     rounds: int | None = None
     clients_per_round: int | None = None
     estimate: Estimate | None = None

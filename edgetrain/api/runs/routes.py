@@ -63,7 +63,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     "ListRuns": ApiRoute(
         "GET /runs",
         "runs",
-        "Federated runs with their status, newest first",
+        "Federated runs with their status, searched and sorted",
         {200: Reply("One page", run_messages.RunList)},
         STORED,
         scopes=WATCHERS,
@@ -166,8 +166,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "runs",
         "Tasks, sites and strategies that a run can name (administrators)",
         {200: Reply("The options", plan_messages.PlanOptions)},
-        ("not_an_admin", *STORED),
+        ("not_an_admin", "run_not_found", *STORED),
         scopes=WATCHERS,
+        query=queries.OptionsQuery,
         function=PLAN_RUN,
     ),
 }

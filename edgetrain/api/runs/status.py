@@ -13,6 +13,7 @@ from edgetrain.api.runs.reasons import reason_of
 from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
+from edgetrain.contracts.tasks import RATE_ADVICE
 from edgetrain.errors import InvalidRunInput, RequestRefused, RunNotFound
 from edgetrain.federated.privacy.site_names import public_audience
 from edgetrain.stores.executions import Execution, Executions
@@ -90,6 +91,7 @@ class Runs:
             model_version=row.model_version,
             promotion=promotion,
             error=((admin and state.cause) or reason_of(state.error)) if failed else None,
+            has_diverged=admin and failed and RATE_ADVICE in (state.cause or ""),
         )
 
     def _describe(self, arn: str) -> Execution | None:
@@ -104,10 +106,9 @@ class Runs:
         return execution
 
 
-def measured_rounds(state: RunState) -> int:
+def measured_rounds(row: RunRow) -> int:
     """Return the number of a run's rounds that have their metrics. Sites and devices report those of a round in the next one."""
-    row = state.row
-    return row.rounds_done - (row.is_reported and row.rounds_done > 0 and state.status != "SUCCEEDED")
+    return row.rounds_done - (row.is_reported and row.rounds_done > 0 and row.status != "SUCCEEDED")
 
 
 def _row_of(run_id: str, execution: Execution) -> RunRow | None:

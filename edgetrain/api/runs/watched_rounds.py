@@ -2,7 +2,7 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from functools import lru_cache
@@ -11,6 +11,7 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.api.http import utc
 from edgetrain.api.runs.messages import (
+    Difference,
     LiveRound,
     RefusedUpdates,
     ReportedMetrics,
@@ -30,6 +31,7 @@ from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.privacy.site_names import public_reason
 from edgetrain.history.public import RECORDS, PublicHistory
+from edgetrain.reporting.differences import differences
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.fleet.tickets import TicketStore
@@ -63,6 +65,8 @@ class WatchedRounds:
         self._finished = lru_cache(FINISHED)(self._read)
         self._looked_at = lru_cache(LIVE)(self._look)
         self._privacy = lru_cache(RECORDS)(self._read_privacy)
+        #: Run -> a round and its result.
+        self._results: dict[str, tuple[int, RunResult | None]] = {}
 
     def described(self, entry: RunEntry, done: int) -> RunEntry:
         """Add what a run's record and its round `done` say to its entry. A run that is being started has no record yet."""
@@ -70,17 +74,31 @@ class WatchedRounds:
             record = self._history.record(entry.run_id)
         except ObjectNotFound:
             return entry
-        last = self._finished(entry.run_id, done) if done else None
-        value = None if last is None else last.metrics.get(last.shown.name)
         return entry.model_copy(
             update={
                 "strategy": record.input.strategy.name,
                 "is_masked": record.input.secure_aggregation,
                 "has_peers": isinstance(record.masks, PeerMasks),
                 "privacy": self._privacy(entry.run_id, entry.rounds_done),
-                "result": None if last is None or value is None else RunResult(shown=last.shown, value=value),
+                "result": self._result(entry.run_id, done),
             }
         )
+
+    def results(self, done: Mapping[str, int]) -> dict[str, RunResult | None]:
+        """Return the results of runs after these rounds: those that are cached, and as many others as there is time to read."""
+        unread = [run for run in done.items() if run[0] not in self._results or self._results[run[0]][0] != run[1]]
+        began = self._clock()
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            while unread and self._clock() - began < READING_SECONDS:
+                some, unread = dict(unread[:AT_ONCE]), unread[AT_ONCE:]
+                for run_id, result in zip(some, pool.map(self._result, some, some.values()), strict=True):
+                    self._results[run_id] = some[run_id], result
+        return {run_id: self._results[run_id][1] for run_id in done.keys() - dict(unread).keys()}
+
+    def differences(self, run_ids: Iterable[str], *, admin: bool) -> tuple[Difference, ...]:
+        """Return the settings in which runs differ. Only administrators get the names of sites and clients."""
+        found = differences([self._history.record(run_id) for run_id in run_ids], names_clients=admin)
+        return tuple(Difference(setting=name, values=values) for name, values in found.items())
 
     def finished(self, run_id: str, numbers: range) -> list[WatchedRound | None]:
         """Return finished rounds by their numbers, at least the first ones; None for a round whose record was deleted."""
@@ -103,6 +121,11 @@ class WatchedRounds:
         if admin or live is None or live.waiting is None:
             return live
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
+
+    def _result(self, run_id: str, done: int) -> RunResult | None:
+        last = self._finished(run_id, done) if done else None
+        value = None if last is None else last.metrics.get(last.shown.name)
+        return None if last is None or value is None else RunResult(shown=last.shown, value=value)
 
     def _read(self, run_id: str, number: int) -> WatchedRound | None:
         summary = self._history.evaluated(run_id, number)

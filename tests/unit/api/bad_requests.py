@@ -349,6 +349,8 @@ def _run_rows() -> list[Row]:
     wrong = {
         "/runs?task=": (400, "parameter_invalid", "a task without a name"),
         "/runs?limit=5": (400, "parameter_invalid", "an unknown parameter"),
+        "/runs?sort=colour": (400, "parameter_invalid", "an unknown order"),
+        "/runs?ids=a,,b": (400, "parameter_invalid", "an empty id among others"),
         "/runs?next=never": (400, "parameter_invalid", "a page that was never named"),
         "/runs/never": (404, "run_not_found", "one that was never started"),
         "/runs/..%2Fx": (404, "run_not_found", "an id that is a path"),

@@ -16,7 +16,8 @@ from edgetrain.api.models.roll_out_model import roll_back_model, roll_out_model
 from edgetrain.api.models.start_promotion import get_promotion, start_promotion
 from edgetrain.api.routes import ROUTES
 from edgetrain.api.runs.get_run_details import RunCosts, get_run_details
-from edgetrain.api.runs.plan_run import get_plan_options, plan_run
+from edgetrain.api.runs.plan_options import get_plan_options
+from edgetrain.api.runs.plan_run import plan_run
 from edgetrain.contracts import DeviceRow, SiteRow, VersionPromotion
 from edgetrain.lambda_entry.route_entry import Route, serve_routes
 from edgetrain.reporting.planning import Platform, estimate

@@ -8,7 +8,8 @@ from edgetrain import keys, limits
 from edgetrain.api.runs import watched_rounds
 from edgetrain.checks.inputs import parse_input
 from edgetrain.checks.run import check_plan
-from edgetrain.contracts import TensorSpec
+from edgetrain.contracts import ClientSettings, ProgramPointer, RunDefaults, TaskSpec, TensorSpec
+from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import PermanentError, UsageError
 from edgetrain.history.reading import read_facts
 from edgetrain.history.redaction import redact_run
@@ -18,7 +19,10 @@ from edgetrain.runtime.labels import CHECKS
 from edgetrain.sdk.data.task_data import Split, import_data
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
+from edgetrain.stores.base import read_record
+from edgetrain.stores.current_task import file_of
 from edgetrain.stores.run_context import StoredContext
+from edgetrain.stores.run_history import read_run_record
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
 from tests.unit.api.console import PLATFORM, Console
@@ -93,6 +97,13 @@ def test_an_id_that_has_another_input_is_refused(console: Console) -> None:
     assert "seed was 1, now 2" in planned(console, run_id=RUN, clients_per_round=6, seed=2)["refusal"]
 
 
+def test_a_plan_says_that_its_name_is_taken(console: Console) -> None:
+    console.world.start(seed=1, rounds=2)
+    same, other = (planned(console, run_id=RUN, clients_per_round=6, rounds=2, seed=seed) for seed in (1, 2))
+    assert (same["refusal"], same["is_name_taken"], other["is_name_taken"]) == (None, True, True)
+    assert "is_name_taken" not in planned(console, run_id="free")
+
+
 def test_a_run_of_sites_has_the_epsilon_that_it_will_be_charged_but_no_estimate(console: Console) -> None:
     sites = [console.add_site(name).name for name in ("north", "south")]
     found = planned(console, sites=sites, rounds=1, **PRIVATE)
@@ -143,6 +154,56 @@ def test_the_options_have_the_budget_and_the_sites_that_can_take_part(console: C
     assert (task["task"], task["clients"], task["sites"]) == ("toy", 10, ["north"])
     assert task["budget"] == {"epsilon": 5, "spent": console.world.cohort_record().privacy.epsilon, "delta": 1e-5}
     assert all(parse_input({"task": "toy", "strategy": {"name": name}}) for name in options["strategies"])
+
+
+def change_task(console: Console, **fields: object) -> None:
+    """Make another build of the task the current one."""
+    models, key = console.stores.models, keys.program_file("toy", "another", keys.SPEC_FILE)
+    pointer = read_record(models, keys.program_pointer("toy"), ProgramPointer)
+    spec = read_record(models, file_of(pointer, keys.SPEC_FILE).key, TaskSpec)
+    models.put(key, spec.model_copy(update=fields).model_dump_json().encode())
+    files = tuple(one.model_copy(update={"key": key}) if one.name == keys.SPEC_FILE else one for one in pointer.files)
+    models.put(keys.program_pointer("toy"), pointer.model_copy(update={"files": files}).model_dump_json().encode())
+
+
+@pytest.mark.parametrize(
+    ("fields", "rounds", "client"),
+    [
+        ({"run_defaults": RunDefaults(rounds=30)}, 30, {"learning_rate": 0.25, "epochs": 3, "batch_size": 7}),
+        ({"client": ClientSettings(steps=5)}, 10, {"learning_rate": 0.1, "epochs": None, "batch_size": 20}),
+        ({"trainer": TrainerSpec(file="own.py", code="0" * 64, takes=("epochs", "seed"))}, 10, {"epochs": 3}),
+    ],
+)
+def test_the_options_have_the_defaults_that_a_task_takes(
+    console: Console, fields: dict, rounds: int, client: dict
+) -> None:
+    change_task(console, **{"client": ClientSettings(learning_rate=0.25, epochs=3, batch_size=7), **fields})
+    (task,) = console.ask("GET", "/plans/options").json["tasks"]
+    assert task["defaults"] == {"rounds": rounds, "seed": 0, "client": client}
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        {"strategy": {"name": "fedadam", "tau": 0.5}, "client": {"steps": 3, "learning_rate": 2}, "seed": 5},
+        {"rounds": 1, "clients_per_round": 1, "cohorts": [["client-03"]], "target": {"metric": "loss", "value": 0}},
+        PRIVATE,
+    ],
+)
+def test_a_run_like_another_has_all_its_settings(console: Console, given: dict) -> None:
+    console.world.start(**given)
+    like = console.ask("GET", f"/plans/options?like={RUN}").json["like"]
+    again, first = check_plan(StoredContext(console.stores, None), like).run, read_run_record(console.stores.runs, RUN)
+    assert (again.input.model_dump(), again.client) == (first.input.model_dump() | {"run_id": None}, first.client)
+
+
+def test_a_run_like_another_keeps_the_defaults_that_its_task_had(console: Console) -> None:
+    console.world.start()
+    first = read_run_record(console.stores.runs, RUN).client
+    change_task(console, client=first.model_copy(update={"learning_rate": 77, "steps": 4}))
+    like = console.ask("GET", f"/plans/options?like={RUN}").json["like"]
+    assert like["client"] == {"learning_rate": first.learning_rate, "epochs": first.epochs}
+    assert console.ask("GET", "/plans/options?like=never").error == "run_not_found"
 
 
 # --- details

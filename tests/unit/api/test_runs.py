@@ -22,6 +22,8 @@ from edgetrain.contracts import (
     SiteTerms,
     TicketRow,
 )
+from edgetrain.contracts.tasks import RATE_ADVICE
+from edgetrain.history.redaction import LEFT_OUT
 from edgetrain.stores.base import read_record
 from edgetrain.stores.executions import Execution
 from edgetrain.stores.fleet.tickets import Opened
@@ -64,6 +66,81 @@ def test_the_newest_run_comes_first_and_a_page_leads_to_the_next(api: Api) -> No
     assert ([run.run_id for run in rest.runs], rest.next) == ([f"run-{day}" for day in range(5, 0, -1)], None)
     assert {run.run_id for run in listed(api, "?task=other").runs} == {f"run-{day}" for day in range(5, 26, 5)}
     assert listed(api, "?task=never").runs == ()
+
+
+@pytest.mark.parametrize(
+    ("query", "expected"),
+    [
+        ("sort=oldest", "b-low C-high a-new"),
+        ("sort=name", "a-new b-low C-high"),
+        ("sort=task", "C-high b-low a-new"),
+        ("sort=rounds", "b-low C-high a-new"),
+        ("sort=result", "C-high b-low a-new"),
+        ("search=c-HI", "C-high"),
+        ("search=digit&sort=oldest", "b-low C-high"),
+        ("search=nothing", ""),
+    ],
+)
+def test_the_list_is_searched_and_sorted(api: Api, query: str, expected: str) -> None:
+    low = start(api, "b-low", day=1)
+    low.evaluated(1, 0.99)
+    low.evaluated(2, 0.2)
+    start(api, "C-high", day=2).evaluated(1, 0.9)
+    start(api, "a-new", day=3, task="other")
+    found = listed(api, f"?{query}")
+    assert ([run.run_id for run in found.runs], found.total) == (expected.split(), len(expected.split()))
+
+
+def test_a_thousand_runs_cost_the_reads_of_one_page(api: Api) -> None:
+    """Only the order by result needs all runs. It reads each once, over several requests."""
+    for number in range(1000):
+        start(api, f"run-{number:03d}").evaluated(1, (number * 7 % 1000) / 1000, clients=1)
+    reads, get = list[str](), api.federation.runs.get
+
+    def slowly(key: str, **options: object) -> bytes:
+        reads.append(key)
+        api.clock += watched_rounds.READING_SECONDS / 1200
+        return get(key, **options)
+
+    api.federation.runs.get = slowly
+    for query, total in (("", 1000), ("?search=run-5", 100), ("?sort=name&next=run-100", 1000)):
+        reads.clear()
+        found = listed(api, query)
+        assert (len(found.runs), found.total, len(reads)) == (limits.RUNS_PAGE, total, 2 * limits.RUNS_PAGE)
+    assert [listed(api, "?sort=result").is_complete for _ in range(2)] == [False, True]
+    reads.clear()
+    first = listed(api, "?sort=result")
+    assert reads == []
+    second = listed(api, f"?sort=result&next={first.next}")
+    assert [run.result.value for run in (*first.runs, *second.runs)] == [best / 1000 for best in range(999, 959, -1)]
+
+
+def test_compared_runs_come_with_the_settings_that_differ(api: Api) -> None:
+    start(api, "plain")
+    start(api, "fast", client={"learning_rate": 0.5}, budget_dollars=2)
+    start(api, "other", seed=3)
+    assert {one.setting: one.values for one in listed(api, "?ids=plain,fast").differences} == {
+        "client.learning_rate": {"plain": "0.1", "fast": "0.5"},
+        "budget_dollars": {"fast": "2"},
+    }
+    assert listed(api).differences == ()
+
+
+def test_differences_name_clients_only_to_administrators_and_never_private_data(api: Api) -> None:
+    start(api, "sites", sites=["north", "south"])
+    start(api, "named", rounds=1, clients_per_round=1, cohorts=[["client-03"]])
+    start(api, "private", privacy={"epsilon": 8})
+    public, full = (api.ask("GET", "/runs?ids=sites,named,private", claims=claims) for claims in ({}, ADMIN))
+    assert [(name in public.body, name in full.body) for name in ("north", "client-03")] == [(False, True)] * 2
+    values = {one["setting"]: one["values"] for one in public.json["differences"]}
+    assert (values["sites"], values["data"]["private"]) == ({"sites": "2 sites"}, LEFT_OUT)
+
+
+def test_administrators_learn_that_a_run_has_diverged(api: Api) -> None:
+    start(api, "huge").fail("ModelDiverged", f"the loss is nan{RATE_ADVICE}")
+    start(api, "few").fail("QuorumNotReached", "round 3: 7 updates")
+    assert [watched(api, name, **ADMIN).run.has_diverged for name in ("huge", "few")] == [True, False]
+    assert not watched(api, "huge").run.has_diverged
 
 
 def test_how_a_run_stands(api: Api) -> None:

@@ -21,7 +21,7 @@ type View = (screen: Screen, names: readonly string[]) => Promise<void>;
 const VIEWS: Partial<Record<PageName, View>> = {
   runs: (screen, [id]) => (id === undefined ? showRuns(screen, []) : showRun(screen, id)),
   compare: showRuns,
-  "new-run": (screen) => (screen.rights.runs ? showNewRun(screen) : showRuns(screen, [])),
+  "new-run": (screen, [like]) => (screen.rights.runs ? showNewRun(screen, like ?? null) : showRuns(screen, [])),
   models: (screen, [task]) => showModels(screen, task ?? null),
   predict: (screen, [task]) => showPredict(screen, task ?? null),
   devices: showDevices,

@@ -175,6 +175,7 @@ export const RunEntry = record({
   stopped_at: optional(anyText),
   model_version: optional(number),
   error: optional(anyText),
+  has_diverged: orElse(flag, false),
   strategy: optional(anyText),
   is_masked: orElse(flag, false),
   has_peers: orElse(flag, false),
@@ -184,9 +185,18 @@ export const RunEntry = record({
 });
 export type RunEntry = Read<typeof RunEntry>;
 
+export const Difference = record({
+  setting: anyText,
+  values: mapOf(anyText),
+});
+export type Difference = Read<typeof Difference>;
+
 export const RunList = record({
   runs: listOf(RunEntry),
   next: optional(anyText),
+  total: orElse(number, 0),
+  is_complete: orElse(flag, true),
+  differences: orElse(listOf(Difference), []),
 });
 export type RunList = Read<typeof RunList>;
 
@@ -333,6 +343,7 @@ export type ExamplePrivacyPlan = Read<typeof ExamplePrivacyPlan>;
 
 export const RunPlan = record({
   refusal: optional(anyText),
+  is_name_taken: orElse(flag, false),
   rounds: optional(number),
   clients_per_round: optional(number),
   estimate: optional(Estimate),
@@ -351,6 +362,13 @@ export const TaskBudget = record({
 });
 export type TaskBudget = Read<typeof TaskBudget>;
 
+export const TaskDefaults = record({
+  rounds: number,
+  seed: number,
+  client: mapOf(optional(number)),
+});
+export type TaskDefaults = Read<typeof TaskDefaults>;
+
 export const StartableTask = record({
   task: anyText,
   title: anyText,
@@ -358,12 +376,14 @@ export const StartableTask = record({
   has_trainer: flag,
   budget: optional(TaskBudget),
   sites: listOf(anyText),
+  defaults: TaskDefaults,
 });
 export type StartableTask = Read<typeof StartableTask>;
 
 export const PlanOptions = record({
   tasks: listOf(StartableTask),
   strategies: listOf(anyText),
+  like: optional(fields),
 });
 export type PlanOptions = Read<typeof PlanOptions>;
 

@@ -3,14 +3,14 @@
 import type { Page } from "./fleet";
 
 export class Pager<Member> {
-  page: Page<Member> = { members: [], next: null, isComplete: true };
+  page: Page<Member> & { readonly total?: number } = { members: [], next: null, isComplete: true };
   prefix = "";
   /** The positions of all pages up to the one that is shown. */
   #positions: readonly (string | null)[] = [null];
   /** Incremented for each request, so that only the last one counts. */
   #turn = 0;
 
-  constructor(private readonly fetchPage: (prefix: string, next: string | null) => Promise<Page<Member>>) {}
+  constructor(private readonly fetchPage: (prefix: string, next: string | null) => Promise<Pager<Member>["page"]>) {}
 
   /** Number of the page, from 1. */
   get number(): number {

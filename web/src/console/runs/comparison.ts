@@ -1,15 +1,18 @@
-/** Shows several runs in one chart, and follows those that are running. */
+/** Shows several runs in one chart with the settings in which they differ, and follows those that are running. */
 
 import { failureOf } from "../../failures";
 import { linkTo } from "../../links";
-import { fill, make } from "../../page/elements";
+import { breakable, fill, make } from "../../page/elements";
 import { chart, sample } from "../chart";
 import { measured } from "../numbers";
 import { card, hint, link } from "../parts";
 import type { Screen } from "../screen";
+import { type Column, Table } from "../table";
 import { curvesOf } from "./curves";
-import type { Runs } from "./runs";
+import type { Difference, Runs } from "./runs";
 import { type WatchedRun, watchRun } from "./watcher";
+
+const DIFFERENCES = "Settings that differ";
 
 interface Compared {
   readonly polling: AbortController;
@@ -19,7 +22,10 @@ interface Compared {
 export class Comparison {
   readonly #charts = make("div", { id: "compared", className: "charts" });
   readonly #key = make("ul", { className: "key", ariaLabel: "Runs in the charts" });
-  readonly element = card("Comparison", this.#charts, this.#key);
+  readonly #differences = make("div", { id: "differences", className: "differences" });
+  readonly element = card("Comparison", this.#charts, this.#key, this.#differences);
+  /** The runs whose differences were requested last. */
+  #differing: readonly string[] = [];
   readonly #compared = new Map<string, Compared>();
 
   constructor(
@@ -45,7 +51,9 @@ export class Comparison {
       const compared: Compared = { polling: new AbortController(), watched: null };
       this.#compared.set(id, compared);
       const updated = (watched: WatchedRun) => {
-        const isNew = watched.rounds.length !== compared.watched?.rounds.length;
+        const isNew =
+          watched.rounds.length !== compared.watched?.rounds.length ||
+          watched.run.strategy !== compared.watched.run.strategy;
         compared.watched = watched;
         if (isNew) {
           this.#draw();
@@ -88,5 +96,38 @@ export class Comparison {
       );
     });
     fill(this.#key, ...entries);
+    if (all.every(([, { watched }]) => watched !== null)) {
+      // A run has a strategy once it has stored its settings.
+      this.#compareSettings(all.filter(([, { watched }]) => watched?.run.strategy !== null).map(([id]) => id));
+    }
   }
+
+  #compareSettings(ids: readonly string[]): void {
+    if (ids.join() === this.#differing.join()) {
+      return;
+    }
+    this.#differing = ids;
+    fill(this.#differences);
+    if (ids.length > 1) {
+      void this.screen.load(async () => {
+        const found = await this.runs.differences(ids);
+        if (ids === this.#differing) {
+          fill(this.#differences, make("h3", {}, DIFFERENCES), differencesTable(ids, found));
+        }
+      });
+    }
+  }
+}
+
+function differencesTable(ids: readonly string[], differences: readonly Difference[]): HTMLElement {
+  if (differences.length === 0) {
+    return hint("None: the runs have the same settings, data and program.");
+  }
+  const columns: readonly Column<Difference>[] = [
+    { title: "Setting", cell: ({ setting }) => make("span", {}, ...breakable(setting)) },
+    ...ids.map((id) => ({ title: id, cell: ({ values }: Difference) => values.get(id) ?? "-" })),
+  ];
+  const table = new Table(DIFFERENCES, columns, ({ setting }) => setting);
+  table.show(differences);
+  return table.element;
 }

@@ -9,28 +9,34 @@ import { ask } from "../dialog";
 import { card, code, figures, hint } from "../parts";
 import type { Screen } from "../screen";
 import { RunForm } from "./run_form";
-import { inputOf } from "./run_input";
+import { choicesOf, inputOf } from "./run_input";
 import { type Plan, Runs } from "./runs";
 import { planFigures } from "./words";
 
 /** Time after the last change of a field until the estimate is requested. */
 const TYPING_MILLISECONDS = 500;
 
-export async function showNewRun(screen: Screen): Promise<void> {
-  screen.name("Start a run");
+/** Show the form, with the settings of the run `like` if there is one. */
+export async function showNewRun(screen: Screen, like: string | null): Promise<void> {
+  screen.name(like === null ? "Start a run" : `Start a run like ${like}`);
   const runs = new Runs(screen.api);
-  const options = await runs.options();
-  if (options.tasks.length === 0) {
+  const options = await runs.options(like);
+  const tasks = options.tasks.filter(({ task }) => options.like === null || task === options.like["task"]);
+  const [first] = tasks;
+  if (first === undefined) {
     screen.show(
       card(
-        "There is no task yet",
+        like === null ? "There is no task yet" : "The task of this run no longer exists",
         hint("Import data for one first: ", code("edgetrain data import --task digits --clients 20")),
         hint("If only devices or browsers have data, build it: ", code("edgetrain tasks build digits")),
       ),
     );
     return;
   }
-  const fields = new RunForm(options);
+  const fields = new RunForm(
+    { ...options, tasks },
+    options.like && choicesOf(options.like, [...first.defaults.client.keys()]),
+  );
   const estimate = make("div", { id: "estimate", className: "estimate", ariaLive: "polite" });
   const start = make("button", { type: "submit", className: "primary" }, "Start");
   const form = make(
@@ -104,8 +110,11 @@ export async function showNewRun(screen: Screen): Promise<void> {
   await plan();
 }
 
-/** Why the console does not start a run: the service would refuse it, or nobody could take part. */
-function refusalOf({ refusal, too_few_devices: lack }: Plan): string | null {
+/** Why the console does not start a run: the service would refuse it or continue another one, or nobody could take part. */
+function refusalOf({ refusal, is_name_taken: isTaken, too_few_devices: lack }: Plan): string | null {
+  if (isTaken) {
+    return "another run has this name: choose a different one, or leave the name empty";
+  }
   return refusal ?? (lack === null ? null : `${lack}: enrol devices on the page Devices first`);
 }
 

@@ -4,6 +4,7 @@ import { fill, make } from "../../page/elements";
 import { counted } from "../../page/words";
 import { plain } from "../numbers";
 import { field, hint, menu, nameField, tick, wholeNumber } from "../parts";
+import { Carried } from "./carried";
 import { type Choices, waits } from "./run_input";
 import type { Options, Task } from "./runs";
 
@@ -20,7 +21,15 @@ export class RunForm {
   readonly #strategy: HTMLSelectElement;
   readonly #about = hint();
   readonly #name = nameField(false);
-  readonly #rounds = wholeNumber(10, 1, 10_000);
+  readonly #rounds = wholeNumber(1, 1, 10_000);
+  /** By their names in the input's `client`. An empty one leaves the setting to the task. */
+  readonly #client = {
+    learning_rate: optionalNumber(""),
+    epochs: optionalNumber("", "1", "1"),
+    batch_size: optionalNumber("", "1", "1"),
+  };
+  // A larger seed would reach the service as another number.
+  readonly #seed = Object.assign(optionalNumber("", "0", "1"), { max: String(Number.MAX_SAFE_INTEGER) });
   readonly #budget = optionalNumber("no limit");
   readonly #who = menu([]);
   readonly #imported = wholeNumber(10, 0, 10_000);
@@ -37,12 +46,18 @@ export class RunForm {
   readonly #clipNorm = make("input", { type: "number", min: "0", step: "any", value: "1", placeholder: "default" });
   readonly #masked = make("input");
   readonly #promote = make("input");
+  readonly #carried: Carried | null;
   readonly groups: readonly HTMLElement[];
 
-  constructor(private readonly options: Options) {
+  /** The form begins with the choices of an `earlier` run, or else with the defaults of a task. */
+  constructor(
+    private readonly options: Options,
+    earlier: Choices | null,
+  ) {
+    this.#carried = earlier && new Carried(earlier);
     this.#task = menu(options.tasks.map(({ task }) => [task, task]));
     this.#task.value = (options.tasks.find(({ clients }) => clients > 0) ?? this.#chosen).task;
-    const strategies = options.strategies.filter((name) => name !== "own"); // it needs a file
+    const strategies = options.strategies.filter((name) => name !== "own" || name === earlier?.strategy); // it needs a file
     this.#strategy = menu([["", "The task's default"], ...strategies.map((name) => [name, name] as const)]);
     this.groups = [
       group(
@@ -51,6 +66,10 @@ export class RunForm {
         field("Strategy", this.#strategy),
         field("Rounds", this.#rounds),
         this.#about,
+        field("Learning rate", this.#client.learning_rate, "Of each client's training."),
+        field("Epochs", this.#client.epochs, "Of each client in a round."),
+        field("Batch size", this.#client.batch_size),
+        field("Seed", this.#seed, "For the choice of clients and the order of examples."),
         field("Name", this.#name, "Optional. Letters, digits, - and _"),
         field("Budget in dollars", this.#budget, "The run ends before it would cost more."),
         tick("Serve the result if it is no worse than the live version", this.#promote),
@@ -71,9 +90,13 @@ export class RunForm {
         field("Clip norm", this.#clipNorm, "Longer updates or gradients are scaled down."),
         tick("Mask the updates, so that the service reads only their sum", this.#masked),
       ),
+      ...(this.#carried === null ? [] : [this.#carried.element]),
     ];
     this.#task.addEventListener("input", () => this.#fitTask());
     this.#fitTask();
+    if (earlier !== null) {
+      this.#fill(earlier);
+    }
     this.adapt();
   }
 
@@ -98,11 +121,19 @@ export class RunForm {
       masked: this.#masked.checked,
       promote: this.#promote.checked,
       budget: given(this.#budget),
+      seed: given(this.#seed),
+      client: Object.fromEntries(
+        Object.entries(this.#client)
+          .filter(([name, { value }]) => value !== "" && this.#chosen.defaults.client.has(name))
+          .map(([name, { valueAsNumber }]) => [name, valueAsNumber]),
+      ),
+      carried: this.#carried?.ticked ?? [],
     };
   }
 
   /** Show only the fields that matter for the current choices. The others are disabled, so that they are not validated. */
   adapt(): void {
+    this.#carried?.adapt(this.choices);
     const choices = this.choices;
     const use = (isUsed: boolean, ...controls: readonly (HTMLInputElement | HTMLSelectElement)[]) => {
       for (const control of controls) {
@@ -110,10 +141,16 @@ export class RunForm {
         control.parentElement?.toggleAttribute("hidden", !isUsed);
       }
     };
-    use(this.#chosen.sites.length > 0, this.#who);
+    for (const [name, control] of Object.entries(this.#client)) {
+      use(this.#chosen.defaults.client.has(name), control);
+    }
+    use(this.#sites.querySelector("input") !== null, this.#who);
     use(choices.sites === null, this.#imported, this.#devices, this.#testers);
     use(waits(choices), this.#wait);
     use(choices.privacy !== "", this.#epsilon, this.#clipNorm);
+    this.#epsilon.required = !choices.carried.some(
+      ({ path }) => path.join(".") === `${choices.privacy}.noise_multiplier`,
+    );
     this.#sites.hidden = choices.sites === null;
     this.#sites.querySelector("input")?.setCustomValidity(choices.sites?.length === 0 ? "Tick at least one site." : "");
   }
@@ -122,9 +159,50 @@ export class RunForm {
     return this.options.tasks[this.#task.selectedIndex] as Task;
   }
 
-  /** Offer the clients that the selected task has. */
+  #fill(earlier: Choices): void {
+    const { sites } = earlier;
+    const values: readonly (readonly [HTMLInputElement | HTMLSelectElement, string | number | null])[] = [
+      [this.#strategy, earlier.strategy],
+      [this.#rounds, earlier.rounds],
+      ...Object.entries(this.#client).map(([name, control]) => [control, earlier.client[name] ?? null] as const),
+      [this.#seed, earlier.seed],
+      [this.#budget, earlier.budget],
+      [this.#who, sites === null ? "clients" : "sites"],
+      [this.#imported, earlier.imported],
+      [this.#devices, earlier.devices],
+      [this.#testers, earlier.testers],
+      [this.#wait, earlier.waitSeconds],
+      [this.#privacy, earlier.privacy],
+      ...(earlier.privacy === ""
+        ? []
+        : [[this.#epsilon, earlier.epsilon] as const, [this.#clipNorm, earlier.clipNorm] as const]),
+    ];
+    for (const [control, value] of values) {
+      control.value = String(value ?? "");
+    }
+    [this.#masked.checked, this.#promote.checked] = [earlier.masked, earlier.promote];
+    if (sites !== null) {
+      this.#offerSites([...new Set([...sites, ...this.#chosen.sites])], sites); // the estimate says if one has left
+    }
+  }
+
+  #offerSites(sites: readonly string[], ticked: readonly string[]): void {
+    fill(
+      this.#sites,
+      make("legend", {}, "Sites"),
+      ...sites.map((site) => tick(site, make("input", { value: site, checked: ticked.includes(site) }))),
+    );
+  }
+
+  /** Offer the defaults and the clients of the selected task. */
   #fitTask(): void {
-    const { title, clients, sites, budget, has_trainer: hasTrainer } = this.#chosen;
+    const { title, clients, sites, budget, defaults, has_trainer: hasTrainer } = this.#chosen;
+    this.#rounds.value = String(defaults.rounds);
+    this.#seed.placeholder = `${defaults.seed} (default)`;
+    for (const [name, control] of Object.entries(this.#client)) {
+      const value = defaults.client.get(name) ?? null;
+      control.placeholder = value === null ? "not used by default" : `${value} (default)`;
+    }
     const imported = hasTrainer ? 0 : Math.min(clients, 10);
     const spent =
       budget === null ? "" : ` It has spent epsilon ${plain(budget.spent)} of its budget of ${plain(budget.epsilon)}.`;
@@ -136,11 +214,7 @@ export class RunForm {
       new Option("Clients and devices", "clients"),
       new Option("Sites", "sites", false, imported === 0 && sites.length > 0),
     );
-    fill(
-      this.#sites,
-      make("legend", {}, "Sites"),
-      ...sites.map((site) => tick(site, make("input", { value: site, checked: true }))),
-    );
+    this.#offerSites(sites, sites);
     if (budget !== null && this.#privacy.value === "") {
       this.#privacy.value = "privacy"; // a task with a budget refuses other runs
     }

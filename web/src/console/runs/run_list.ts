@@ -1,16 +1,18 @@
-/** The list of runs, newest first, below a chart of those that are ticked. */
+/** The list of runs with its search, one page at a time, below a comparison of those that are ticked. */
 
 import { linkTo } from "../../links";
 import { make, setText } from "../../page/elements";
+import { counted } from "../../page/words";
 import { disconnectedWords, poll } from "../../retrying";
 import { MOST_LINES } from "../chart";
+import { Pager } from "../fleet/pager";
 import { measured, moment, plain } from "../numbers";
-import { badge, card, link, statusLine, toolbar, twoLines } from "../parts";
+import { badge, card, field, link, menu, nameField, statusLine, toolbar, twoLines } from "../parts";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { Comparison } from "./comparison";
-import { suggested, withNewest, withOlder } from "./run_rows";
-import { type Page, type Run, Runs } from "./runs";
+import { ORDERS, selectionOf, suggested } from "./run_rows";
+import { type Run, Runs } from "./runs";
 import { epsilonWords, STATUSES } from "./words";
 
 /** Seconds between two updates of the list. */
@@ -21,7 +23,6 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
   const runs = new Runs(screen.api);
   const comparison = new Comparison(screen, runs);
   const status = statusLine("runs-status");
-  let loaded: Page | null = null;
 
   const choose = (id: string, box: HTMLInputElement) => {
     const ids = [...comparison.ids.filter((one) => one !== id), ...(box.checked ? [id] : [])];
@@ -39,36 +40,92 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
     return make("span", { className: "tick" }, box, link(linkTo("runs", id), id));
   };
   const table = new Table<Run>("Runs", [{ title: "Run", cell: name }, ...COLUMNS], (run) => run.run_id);
-  const show = (page: Page) => {
-    loaded = page;
-    table.show(page.runs);
-    older.hidden = page.next === null;
-    comparison.element.hidden = page.runs.length === 0;
-    setText(status, page.runs.length === 0 ? "There are no runs yet." : "");
-  };
-  const older = screen.button("Show older runs", async () => {
-    const page = await runs.page(loaded?.next ?? null);
-    show(withOlder(loaded ?? page, page));
+  const pager = new Pager<Run>(async (selection, next) => {
+    const page = await runs.page(next, selection);
+    return { members: page.runs, next: page.next, isComplete: page.is_complete, total: page.total };
   });
-  older.hidden = true;
-  comparison.element.hidden = true;
+  const place = make("p", { id: "runs-place", className: "hint", role: "status" });
+  const back = screen.button("Previous", () => turn(pager.back()));
+  const forward = screen.button("Next", () => turn(pager.forward()));
+  /** Number of requests that the user waits for. An update of the old page must not overtake them. */
+  let moving = 0;
+
+  const show = () => {
+    const { page, number } = pager;
+    const focused = document.activeElement;
+    table.show(page.members);
+    comparison.element.hidden &&= page.members.length === 0;
+    setText(status, page.isComplete ? "" : "The order is not final yet: more results are being read.");
+    setText(place, placeWords(pager));
+    [back.hidden, forward.hidden] = [number === 1, page.next === null];
+    if (focused instanceof HTMLElement && focused.hidden) {
+      (focused === back ? forward : back).focus();
+    }
+  };
+  async function turn(move: Promise<void>): Promise<void> {
+    moving += 1;
+    try {
+      await move;
+      show();
+      while (!pager.page.isComplete && moving === 1 && !screen.signal.aborted) {
+        await pager.reload(); // each request reads for a few seconds
+        show();
+      }
+    } finally {
+      moving -= 1;
+    }
+  }
+
+  const words = Object.assign(nameField(false), {
+    type: "search",
+    pattern: "[A-Za-z0-9_\\-]{1,64}",
+    title: "Up to 64 letters, digits, - and _",
+  });
+  const order = menu(ORDERS);
+  const search = make(
+    "form",
+    { className: "search", role: "search" },
+    field("Name or task contains", words),
+    field("Sort by", order),
+    make("button", { type: "submit" }, "Search"),
+  );
+  order.addEventListener("change", () => search.requestSubmit());
+  search.addEventListener("submit", (event) => {
+    event.preventDefault();
+    void screen.change(() => turn(pager.search(selectionOf(words.value, order.value))));
+  });
+  for (const part of [back, forward, comparison.element]) {
+    part.hidden = true;
+  }
 
   const about = make("p", { className: "lead" }, "In each round of a run, clients train the model on their own data.");
   screen.show(
     toolbar(about, screen.rights.runs && link(linkTo("new-run"), "Start a run", "button primary")),
     comparison.element,
-    card("All runs", status, table.element, older),
+    card("All runs", search, status, table.element, toolbar(place, back, forward)),
   );
   setText(status, "Loading...");
+  let isFirst = true;
   const refresh = async () => {
-    const newest = await runs.page(null);
-    if (loaded === null) {
-      comparison.choose(compared.length > 0 ? compared.slice(0, MOST_LINES) : suggested(newest.runs));
+    if (moving === 0) {
+      await pager.reload();
+      if (isFirst) {
+        isFirst = false;
+        comparison.choose(compared.length > 0 ? compared.slice(0, MOST_LINES) : suggested(pager.page.members));
+      }
+      show();
     }
-    show(withNewest(loaded ?? newest, newest));
     return SECONDS;
   };
   await screen.load(() => poll(refresh, (failure) => setText(status, disconnectedWords(failure)), screen.signal));
+}
+
+/** "45 runs. Page 2." */
+function placeWords({ page, number, prefix: selection }: Pager<Run>): string {
+  if (page.members.length === 0) {
+    return new URLSearchParams(selection).has("search") ? "No run matches." : "There are no runs yet.";
+  }
+  return `${counted(page.total ?? 0, "run")}.${number > 1 || page.next !== null ? ` Page ${number}.` : ""}`;
 }
 
 const COLUMNS: readonly Column<Run>[] = [

@@ -31,6 +31,8 @@ const NEWEST = 10;
 /** Beginnings of the settings that are shown without being asked for. */
 const MAIN =
   /^(rounds$|clients_per_round|cohort\.|sites|strategy\.name|privacy\.|example_privacy\.|secure_agg|base_version|client\.(epochs|steps|batch_size|optimizer|learning_rate))/;
+const DIVERGED =
+  'The training has diverged, and "Resume" would keep its settings. Choose "Start a run like this", and enter a smaller learning rate.';
 
 export async function showRun(screen: Screen, id: string): Promise<void> {
   screen.name(`Run ${id}`);
@@ -52,6 +54,8 @@ class RunView {
   readonly #model = link("", "Model", "button");
   readonly #report = make("a", { className: "button", target: "_blank", rel: "noreferrer", hidden: true }, "Report");
   readonly #noReport = hint();
+  readonly #again = link("", "Start a run like this", "button");
+  readonly #advice = hint();
   readonly #stop: HTMLButtonElement;
   readonly #resume: HTMLButtonElement;
   readonly #all: HTMLButtonElement;
@@ -76,14 +80,28 @@ class RunView {
       this.#listed = Number.POSITIVE_INFINITY;
       this.#showRounds(this.#watched?.rounds ?? []);
     });
-    for (const tool of [this.#stop, this.#resume, this.#model]) {
+    for (const tool of [this.#stop, this.#resume, this.#model, this.#again]) {
       tool.hidden = true;
     }
     screen.signal.addEventListener("abort", () => this.#polling.abort());
     screen.show(
-      toolbar(make("div", {}, this.#about, this.#badges), this.#report, this.#model, this.#stop, this.#resume),
+      toolbar(
+        make("div", {}, this.#about, this.#badges),
+        this.#report,
+        this.#model,
+        this.#again,
+        this.#stop,
+        this.#resume,
+      ),
       this.#figures,
-      make("section", { className: "card", ariaLabel: "Status" }, this.#status, this.#live, this.#noReport),
+      make(
+        "section",
+        { className: "card", ariaLabel: "Status" },
+        this.#status,
+        this.#advice,
+        this.#live,
+        this.#noReport,
+      ),
       ...[this.#verdict, this.#results, this.#refused, this.#rounds, this.#settings],
     );
     setText(this.#status, "Loading...");
@@ -146,6 +164,10 @@ class RunView {
     const hadFocus = [this.#stop, this.#resume].includes(document.activeElement as HTMLButtonElement);
     this.#stop.hidden = !mayChange || run.status !== "RUNNING";
     this.#resume.hidden = !mayChange || ["RUNNING", "SUCCEEDED"].includes(run.status);
+    this.#again.hidden = !mayChange || run.strategy === null;
+    this.#again.href = linkTo("new-run", this.id);
+    this.#again.classList.toggle("primary", run.has_diverged);
+    setText(this.#advice, run.has_diverged ? DIVERGED : "");
     this.#model.hidden = run.model_version === null;
     this.#model.href = linkTo("models", run.task);
     if (hadFocus) {

@@ -18,6 +18,7 @@ export type Round = responses.WatchedRound;
 export type Waiting = responses.Waiting;
 export type Live = responses.LiveRound;
 export type Page = responses.RunList;
+export type Difference = responses.Difference;
 export type Details = responses.RunDetails;
 export type Task = responses.StartableTask;
 export type Options = responses.PlanOptions;
@@ -26,9 +27,15 @@ export type Plan = responses.RunPlan;
 export class Runs {
   constructor(private readonly api: Api) {}
 
-  /** Fetch a page of runs, newest first. */
-  page(next: string | null): Promise<Page> {
-    return this.#request(next === null ? "/runs" : path`/runs?next=${next}`, responses.RunList);
+  /** Fetch a page of runs. `selection` has the query's `search` and `sort`; without them it has all runs, newest first. */
+  page(next: string | null, selection = ""): Promise<Page> {
+    const query = [selection, next === null ? "" : path`next=${next}`].filter(Boolean).join("&");
+    return this.#request(query === "" ? "/runs" : `/runs?${query}`, responses.RunList);
+  }
+
+  /** Fetch the settings in which runs differ. */
+  async differences(runs: readonly string[]): Promise<readonly Difference[]> {
+    return (await this.#request(path`/runs?ids=${runs.join(",")}`, responses.RunList)).differences;
   }
 
   progress(run: string, after: number): Promise<responses.WatchedRun> {
@@ -40,9 +47,9 @@ export class Runs {
     return this.#request(path`/runs/${run}/details`, responses.RunDetails);
   }
 
-  /** Fetch the tasks and strategies with which a run can start. */
-  options(): Promise<Options> {
-    return this.#request("/plans/options", responses.PlanOptions);
+  /** Fetch the tasks and strategies with which a run can start, and the settings of the run that it should be `like`. */
+  options(like: string | null): Promise<Options> {
+    return this.#request(like === null ? "/plans/options" : path`/plans/options?like=${like}`, responses.PlanOptions);
   }
 
   /** Estimate a run without starting it. */

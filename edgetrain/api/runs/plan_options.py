@@ -1,0 +1,105 @@
+"""`GET /plans/options`: what an administrator can choose for a new run, and its defaults."""
+
+from typing import Any
+
+from edgetrain import keys
+from edgetrain.api.callers import check_admin
+from edgetrain.api.http import Request, Response, fresh, read_query, shown
+from edgetrain.api.queries import OptionsQuery
+from edgetrain.api.runs.plan_messages import PlanOptions, StartableTask, TaskBudget, TaskDefaults
+from edgetrain.checks.client_settings import merged_settings
+from edgetrain.contracts import (
+    STRATEGY_DEFAULTS,
+    ClientOverrides,
+    ProgramPointer,
+    RunInput,
+    RunRecord,
+    SiteRow,
+    TaskSpec,
+)
+from edgetrain.contracts.trainers import settings_read
+from edgetrain.errors import RequestRefused
+from edgetrain.federated.privacy.accounting import epsilon_of
+from edgetrain.federated.privacy.budgets import as_used
+from edgetrain.history.reading import Stores
+from edgetrain.reporting.reproduce import flat, nested, stated_fields
+from edgetrain.stores.base import find_record, read_record
+from edgetrain.stores.current_task import file_of, find_index
+from edgetrain.stores.fleet.sites import SiteStore
+from edgetrain.stores.privacy_budgets import charged_devices
+from edgetrain.stores.run_history import find_row, first_row
+from edgetrain.stores.trained_tasks import trained_tasks
+
+
+def get_plan_options(stores: Stores, sites: SiteStore, request: Request) -> Response:
+    """Return the tasks that can be trained, the built-in strategies, and with `like` the settings of an earlier run.
+
+    Raises:
+        RequestRefused: the caller is not an administrator, a parameter is wrong, or there is no such run.
+    """
+    check_admin(request)
+    like = read_query(request, OptionsQuery).like
+    joined = [row for row in sites.sites() if row.left_at is None and row.suspended_at is None]
+    specs = {task: _current_spec(stores, task) for task in trained_tasks(stores.models)}
+    return fresh(
+        PlanOptions(
+            tasks=tuple(_task(stores, task, spec, joined) for task, spec in specs.items()),
+            strategies=tuple(STRATEGY_DEFAULTS),
+            like=None if like is None else _input_like(stores, like, specs),
+        )
+    )
+
+
+def _current_spec(stores: Stores, task: str) -> TaskSpec:
+    program = read_record(stores.models, keys.program_pointer(task), ProgramPointer)
+    return read_record(stores.models, file_of(program, keys.SPEC_FILE).key, TaskSpec)
+
+
+def _task(stores: Stores, task: str, spec: TaskSpec, sites: list[SiteRow]) -> StartableTask:
+    index, budget, limit = find_index(stores.data, task), stores.state_table.privacy_budget(task), None
+    if budget.epsilon is not None:
+        spent = epsilon_of(as_used(budget, charged_devices(stores.tickets, budget)), budget.delta)
+        limit = TaskBudget(epsilon=budget.epsilon, spent=spent, delta=budget.delta)
+    return StartableTask(
+        task=task,
+        title=spec.title,
+        clients=0 if index is None else len(index.clients),
+        has_trainer=spec.trainer is not None,
+        budget=limit,
+        sites=tuple(row.name for row in sites if task in row.tasks),
+        defaults=_defaults(spec),
+    )
+
+
+def _defaults(spec: TaskSpec) -> TaskDefaults:
+    usual, client = RunInput(task=spec.task).fitted_to(None, spec.run_defaults), spec.client
+    values = {
+        "learning_rate": client.learning_rate,
+        "epochs": None if client.full_batch or client.steps is not None else client.epochs,
+        "batch_size": None if client.full_batch else client.batch_size,
+    }
+    taken = values.keys() if spec.trainer is None else settings_read(spec.trainer.takes)
+    return TaskDefaults(
+        rounds=usual.rounds, seed=usual.seed, client={name: value for name, value in values.items() if name in taken}
+    )
+
+
+def _input_like(stores: Stores, run_id: str, specs: dict[str, TaskSpec]) -> dict[str, Any]:
+    """Return an input with a run's settings. It also states those that came from the task, if the task has changed them since."""
+    run = find_record(stores.runs, keys.run_record(run_id), RunRecord)
+    if run is None:
+        raise RequestRefused(f"there is no run {shown(run_id)} that has started", code="run_not_found")
+    row = find_row(stores.state_table, run_id) or first_row(run)
+    fields = stated_fields(run.input.model_copy(update={"rounds": row.rounds, "run_id": None}), names_strategy=True)
+    earlier = find_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
+    if earlier is not None and run.task in specs:
+        then, now = (merged_settings(run.input, spec.client) for spec in (earlier, specs[run.task]))
+        changed = {
+            name: value
+            for name in ClientOverrides.model_fields
+            if (value := getattr(then, name)) is not None and value != getattr(now, name)
+        }
+        if then.steps is None and now.steps is not None:
+            changed["epochs"] = then.epochs
+        fields |= flat(ClientOverrides(**changed).model_dump(mode="json", exclude_none=True), "client.")
+    return nested(fields)

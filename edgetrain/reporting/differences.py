@@ -1,0 +1,29 @@
+"""Find the settings in which runs differ, for the report that compares them and for the console."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from edgetrain.contracts import RunRecord
+from edgetrain.history.redaction import redact_record
+from edgetrain.reporting import numbers
+from edgetrain.reporting.work import pairs
+
+
+def differences(runs: Sequence[RunRecord], *, names_clients: bool = True) -> dict[str, dict[str, str]]:
+    """Return each setting that differs, with its value by run. Without `names_clients`, sites and cohorts are only counted."""
+    settings = {run.run_id: dict(pairs(_settings(redact_record(run), names_clients))) for run in runs}
+    names = dict.fromkeys(name for values in settings.values() for name in values)
+    return {
+        name: {run_id: values[name] for run_id, values in settings.items() if name in values}
+        for name in names
+        if len({values.get(name) for values in settings.values()}) > 1
+    }
+
+
+def _settings(run: RunRecord, names_clients: bool) -> dict[str, Any]:
+    run_input = run.input.model_dump(mode="json", exclude={"client", "run_id"})
+    for name, noun in () if names_clients else (("sites", "site"), ("cohorts", "cohort")):
+        if run_input.get(name):
+            run_input[name] = numbers.counted(len(run_input[name]), noun)
+    made_of = {"data": run.dataset_id, "program": run.program_id, "code": run.code_version}
+    return {**run_input, "client": run.client.model_dump(mode="json"), **made_of}
