@@ -392,6 +392,11 @@ def run_report(run_id: str, execution: str) -> str:
     return f"runs/{run_id}/reports/{execution}.html"
 
 
+def interim_report(run_id: str, sha256: str) -> str:
+    """Return the key of a report with this checksum that was written on request, as for a run that is running or was stopped."""
+    return f"runs/{run_id}/reports/interim/{sha256}.html"
+
+
 def training_file(training_id: str, name: str) -> str:
     """Return the key of a central training's file: `training.json`, `scored.json`, `promotion.json`, `outcome.json`, `report.html`."""
     return f"trainings/{training_id}/{name}"

@@ -35,7 +35,7 @@ TAGS: Final = {
     "models": "Published versions",
     "releases": "Which versions endpoints and devices run",
     "rounds": "For browsers that train in a federation's rounds (docs/devices.md#a-device-that-trains)",
-    "runs": "Federated runs and their progress",
+    "runs": "Federated runs and their progress, and central trainings",
     "fleet": "For operators of devices and sites",
     "changes": "The record of changes, for operators",
     "devices": "For enrolled devices (docs/devices.md)",

@@ -92,6 +92,13 @@ class OptionsQuery(Contract):
     like: Identifier | None = Field(default=None, description="A run whose settings a new one should have")
 
 
+class TrainingsQuery(Contract):
+    """`GET /trainings`."""
+
+    id: Identifier | None = Field(default=None, description="Only this training, with the metrics of its epochs")
+    next: Identifier | None = Field(default=None, description=NEXT)
+
+
 class RunQuery(Contract):
     """`GET /runs/{run}`."""
 

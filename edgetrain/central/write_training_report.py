@@ -3,10 +3,10 @@
 from edgetrain import keys
 from edgetrain.central.ending import training_id_of
 from edgetrain.contracts import TrainingOutcome, TrainingRecord, WriteTrainingReportRequest, WrittenReport
+from edgetrain.reporting.page import HTML
 from edgetrain.reporting.trainings.facts import read_training_facts
 from edgetrain.reporting.trainings.page import training_report
 from edgetrain.rounds.shared import RoundStores
-from edgetrain.rounds.write_report import HTML
 from edgetrain.stores.base import find_record
 from edgetrain.stores.central.jobs import Jobs
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
 
@@ -25,7 +25,7 @@ from edgetrain.history.facts import Participation, RoundFacts, RunFacts
 from edgetrain.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
 from edgetrain.stores.base import ObjectStore, find_record, read_digested, read_record
 from edgetrain.stores.fleet.tickets import TicketStore
-from edgetrain.stores.run_history import read_index_of, read_run_record
+from edgetrain.stores.run_history import RunState, read_index_of, read_run_record
 from edgetrain.stores.state_table import StateTable
 from edgetrain.support.function_memory import FunctionMemory
 
@@ -87,6 +87,11 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
         quality=read_quality(stores.runs, run_id, len(rounds)),
     )
+
+
+def read_current_facts(stores: Stores, state: RunState) -> RunFacts:
+    """Collect the facts of a run with this status, which the state table lacks if the run was stopped. Raises as `read_facts` does."""
+    return replace(read_facts(stores, state.row.run_id), status=state.status, error=state.error, cause=state.cause)
 
 
 def read_quality(runs: ObjectStore, run_id: str, rounds: int) -> RunQuality | None:

@@ -34,6 +34,7 @@ CONTENTS: Final = {
     "lineage": "Origin",
     "again": "Reproduce",
 }
+HTML: Final = "text/html; charset=utf-8"
 GOOD, BAD, ODD = "good", "bad", "odd"
 
 

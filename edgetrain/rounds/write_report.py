@@ -5,11 +5,9 @@ from edgetrain.contracts import WriteReportRequest, WrittenReport
 from edgetrain.errors import RunNotFound
 from edgetrain.history.reading import read_facts
 from edgetrain.keys import run_id_from
-from edgetrain.reporting.page import report
+from edgetrain.reporting.page import HTML, report
 from edgetrain.rounds.fail_run import run_id_of
 from edgetrain.rounds.shared import RoundStores
-
-HTML = "text/html; charset=utf-8"
 
 
 def write_report(stores: RoundStores, request: WriteReportRequest) -> WrittenReport:

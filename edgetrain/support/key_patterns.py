@@ -23,6 +23,10 @@ REPORTED: Final = "runs/*/rounds/*/reported.json"
 QUALITY: Final = "runs/*/rounds/*/quality.json"
 STATISTICS: Final = "runs/*/rounds/*/statistics.safetensors"
 REPORTS: Final = "runs/*/reports/*.html"
+INTERIM_REPORTS: Final = keys.interim_report("*", "*")
+TRAINING_RECORDS: Final = tuple(
+    keys.training_file("*", name) for name in (keys.TRAINING_FILE, keys.SCORED_FILE, keys.OUTCOME_FILE)
+)
 # DataBucket.
 DATA_POINTER: Final = "datasets/*/current.json"
 DATA_INDEX: Final = "datasets/*/index.json"

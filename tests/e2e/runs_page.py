@@ -32,7 +32,8 @@ class RunsPage:
         """Fill in the form for a run of digits. The keyword `Imported_clients_per_round` sets the field of that name."""
         if "#new-run" not in self.page.url:
             self.page.get_by_role("link", name="Start a run").click()
-        for name, value in {"Task": TASK, **fields}.items():
+            self.page.wait_for_url(re.compile("#new-run$"))
+        for name, value in ({"Task": TASK, **fields} if self.page.url.endswith("#new-run") else fields).items():
             field = self.page.get_by_label(name.replace("_", " "), exact=True)
             if field.evaluate("field => field.tagName") == "SELECT":
                 field.select_option(str(value))

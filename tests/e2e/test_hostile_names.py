@@ -71,6 +71,14 @@ CHANGE = {
     "details": {NAME: NAME},
     "result": "refused",
 }
+TRAINING = {
+    **dict.fromkeys(("training_id", "task", "why"), NAME),
+    "status": "FAILED",
+    "started_at": TIME,
+    "input": {NAME: NAME},
+    "result": RUN["result"],
+    "history": [{f"train_{NAME}": 1}],
+}
 DEFAULTS = {"rounds": 1, "seed": 0, "client": {}}
 PART = quote(NAME, safe="'()")
 ANSWERS: dict[str, Any] = {
@@ -92,6 +100,7 @@ ANSWERS: dict[str, Any] = {
         "like": {"task": NAME, "rounds": 1, "sites": [NAME], NAME: NAME},
         "strategies": [NAME],
     },
+    "/trainings": {"trainings": [TRAINING]},
     "/plans": {"refusal": NAME},
     "/models": {"models": [{"task": NAME, "versions": 1, "newest": 1, "is_detector": True}], "can_roll_out": True},
     f"/models/{PART}/versions": {"task": NAME, "versions": [VERSION]},
@@ -130,6 +139,8 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
         f"compare/{PART},other": "#differences td",
         "new-run": "#estimate",
         f"new-run/{PART}": "fieldset.fields > .tick:has-text(': ')",
+        "trainings": "table[aria-label='Central trainings'] tbody",
+        f"trainings/{PART}": "#training-status",
         "sites": "#at-sites td[data-title=Software]",
         "changes": "#at-changes td[data-title=Details]",
         "models": "#at-models tbody",

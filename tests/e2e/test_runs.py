@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from playwright.sync_api import expect
+from playwright.sync_api import Locator, expect
 
 from edgetrain.sdk.runs.records import stop_run
 from tests.e2e.conftest import Open, Site
@@ -30,7 +30,7 @@ def test_a_run_is_watched_to_its_end(site: Site, see: Open, player: Player) -> N
     expect(figure(page.page, "cost")).to_contain_text("$0.0")
     expect(figure(page.page, "updates accepted")).to_contain_text("12")
     for name in ("Stop", "Resume", "Report", "Start a run like this"):
-        expect(page.page.get_by_role("main").get_by_text(name, exact=True)).to_be_hidden()
+        expect(page.page.get_by_role("main").get_by_text(name, exact=True).filter(visible=True)).to_have_count(0)
     page.page.reload()
     page.says("Finished after 3 rounds.")
     page.list()
@@ -145,7 +145,14 @@ def test_a_diverged_run_is_repeated_with_a_smaller_rate_and_compared(site: Site,
     expect(names).to_have_text(["rate-huge", "rate-small"])
 
 
-def test_a_round_that_waits_says_for_whom(see: Open, player: Player) -> None:
+def opened_report(page: RunsPage) -> Locator:
+    """Have the report of the displayed run written, and return its header."""
+    with page.page.context.expect_page() as opened:
+        page.page.get_by_role("button", name="Report").click()
+    return opened.value.get_by_role("banner")
+
+
+def test_a_round_that_waits_says_for_whom_and_has_a_report(site: Site, see: Open, player: Player) -> None:
     run = start_open(player, "waiting", cohort={"lambda": 1, "device": 3})
     try:
         page = RunsPage(see().page)
@@ -154,6 +161,11 @@ def test_a_round_that_waits_says_for_whom(see: Open, player: Player) -> None:
         expect(page.page.locator("#live")).to_contain_text("Devices and browsers 0 of 3")
         bar = page.page.get_by_role("progressbar", name="Devices and browsers")
         expect(bar).to_have_attribute("max", "3")
+        page = RunsPage(see(person=site.admin).page)
+        page.run("waiting").click()
+        expect(opened_report(page)).to_contain_text(re.compile("Run waiting.*running"))
     finally:
         stop_run(player.federation, "waiting")
     assert player.wait(run).status == "ABORTED"
+    page.says("Stopped after")
+    expect(opened_report(page)).to_contain_text(re.compile("Run waiting.*(aborted|failed)"))

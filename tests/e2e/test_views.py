@@ -14,6 +14,7 @@ from tests.e2e.conftest import SCREENS
 from tests.e2e.runs_page import RunsPage
 from tests.session_cloud import PROJECT
 from tests.slow import slow_except
+from tests.unit.reporting.trainings import stored_training
 
 FOLDER = PROJECT / "build" / "e2e"
 AXE = PROJECT / "web" / "node_modules" / "axe-core" / "axe.min.js"
@@ -125,7 +126,7 @@ def test_the_views_of_runs_and_models(site, see, screen):
     tab = see(person=site.operator, **SCREENS[screen]).page
     runs = RunsPage(tab)
     tab.locator("#compared figure").first.wait_for()
-    tab.get_by_role("heading", name="Settings that differ").wait_for()
+    tab.locator("#differences details").evaluate("details => { details.open = true }")
     look.at("runs", tab)
     runs.run("seen-again").click()
     tab.get_by_role("link", name="Start a run like this").click()
@@ -133,14 +134,24 @@ def test_the_views_of_runs_and_models(site, see, screen):
     look.at("run-like", tab)
     runs.list()
     runs.run("seen").click()
-    tab.get_by_role("heading", name="Settings", exact=True).wait_for()
+    tab.get_by_role("heading", name="Settings").wait_for()
     look.at("run", tab)
     runs.list()
     runs.fill(Differential_privacy="privacy")
     expect(runs.estimate).to_contain_text("epsilon")
     look.at("new-run", tab)
+    with stored_training(site.api.cloud.federation.runs) as training:
+        runs.list()
+        tab.get_by_role("link", name="Central trainings").click()
+        expect(tab.get_by_role("row").filter(has_text=training)).to_contain_text("promoted")
+        look.at("trainings", tab)
+        tab.get_by_role("link", name=training).click()
+        expect(tab.locator("#training-status")).to_have_text("promoted endpoint e serves it")
+        expect(tab.locator("figure").last.locator("polyline[points*=',']")).to_have_count(2)
+        look.at("training", tab)
     open_tab(tab, "Models")
-    tab.get_by_role("table", name="Versions").wait_for()
+    tab.get_by_role("navigation", name="Tasks").get_by_role("link", name="objects").click()
+    expect(tab.get_by_role("table", name="Versions")).to_contain_text("SSD MobileNetV2")
     look.at("models", tab)
     assert {view: broken for view, broken in look.found.items() if broken} == {}
 

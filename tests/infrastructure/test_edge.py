@@ -47,6 +47,8 @@ ROUTES = {
     "RemoveSite": ("POST /device/site/leave", 100, 200),
     "GetOpenapi": ("GET /openapi.json", 10, 20),
     "GetRunDetails": ("GET /runs/{run}/details", 100, 200),
+    "WriteRunReport": ("POST /runs/{run}/report", 10, 50),
+    "ListTrainings": ("GET /trainings", 10, 50),
     "PlanRun": ("POST /plans", 5, 20),
     "GetPlanOptions": ("GET /plans/options", 5, 20),
     "ListModels": ("GET /models", 100, 200),
@@ -88,6 +90,7 @@ FUNCTIONS = [*dict.fromkeys(SERVED_BY.values()), AUTHORISER, "ServeVersion"]
 OWN_SCOPES = {
     **dict.fromkeys(("ListFeedback", "GetFeedback", "ReviewFeedback"), "review"),
     **dict.fromkeys(("ListRuns", "GetRun", "GetRunDetails", "LaunchRun", "StopRun", "PlanRun"), "runs"),
+    **dict.fromkeys(("WriteRunReport", "ListTrainings"), "runs"),
     **dict.fromkeys(("ListModels", "ListModelVersions", "StartPromotion", "RollOutModel"), "release"),
     **dict.fromkeys(("ListFleet", "ChangeFleet", "InviteToFleet", "ListChanges"), "fleet"),
 }
@@ -132,7 +135,7 @@ def rows(actions: str, *partitions: str) -> set[str]:
 ENDS_SITE_WORK = ANSWERS | rows("GetItem BatchGetItem PutItem Query", "SITE-WORK#*")
 #: These functions add to the record of changes, and cannot read it.
 RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel"}
-RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite"}
+RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport"}
 SHOWS_FLEET = {
     "s3:ListBucket ${ModelsBucket.Arn} programs/*",
     *rows("Query", "DEVICE-REPORTS", "SITE-WORK#*"),
@@ -268,6 +271,21 @@ GRANTS = {
         "s3:GetObject ${ModelsBucket.Arn}/programs/*/task.json",
         f"s3:GetObject ${{ModelsBucket.Arn}}/{MANIFEST}",  # for a detector's verdict
         *rows("GetItem", "RUNS"),
+    },
+    "WriteRunReport": {
+        *reads("Runs", RUN, *ROUND, "runs/*/rounds/*/quality.json", "runs/*/reports/interim/*.html"),
+        "s3:PutObject ${RunsBucket.Arn}/runs/*/reports/interim/*.html",
+        *reads("Data", "datasets/*/index.json"),
+        *reads("Models", "programs/*/task.json"),
+        *rows("GetItem", "RUNS"),
+        *rows("BatchGetItem", "RUN#*#CLIENT#*"),
+        *rows("Query", "TICKETS#*"),
+        f"states:DescribeExecution {EXECUTIONS}",
+    },
+    # It cannot read a training's report, which has images.
+    "ListTrainings": {
+        *reads("Runs", *(f"trainings/*/{name}.json" for name in ("training", "scored", "outcome"))),
+        "s3:ListBucket ${RunsBucket.Arn} trainings/*",
     },
     # It writes nothing, reads no example, and cannot ask the mask keeper.
     "PlanRun": {

@@ -94,6 +94,8 @@ ROUTES = {
     "AuthoriseDevice": (False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
     "GetOpenapi": (False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
     "GetRunDetails": (False, ROUNDS | STATE_TABLE),
+    "WriteRunReport": (False, {**ROUNDS, **STATE_TABLE, "STATE_MACHINE_ARN": "${StateMachineArn}"}),
+    "ListTrainings": (False, {"RUNS_BUCKET": "${RunsBucket}"}),
     "PlanRun": (
         False,
         {**ROUNDS, **STATE_TABLE, "CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"},

@@ -27,6 +27,7 @@ export type FailureKind =
   | "promotion-failed"
   | "run-gone"
   | "run-refused"
+  | "report-too-long"
   | "already-reviewed"
   | "feedback-gone"
   | "picture-gone"
@@ -138,6 +139,8 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "run-gone": () => plain("There is no such run. Choose one from the list of runs."),
   "run-refused": ({ detail }) =>
     plain(detail ? `The service refuses this run: ${sentence(detail)}` : "The service refuses this run."),
+  "report-too-long": () =>
+    plain("The report of this run takes too long here. Write it with the command edgetrain report."),
   "already-reviewed": () => plain("Another reviewer has already decided about this picture. Skip it."),
   "feedback-gone": () => plain("This correction no longer exists. Skip it."),
   "picture-gone": () => retry("The picture of this correction cannot be read. Try the next one."),

@@ -18,6 +18,7 @@ const PAGES = {
   runs: "watch",
   compare: "watch",
   "new-run": "watch",
+  trainings: "watch",
   models: "models",
   predict: "predict",
   devices: "devices",
@@ -41,7 +42,7 @@ const EARLIER: ReadonlyMap<string, PageName> = new Map([
 export interface Link {
   readonly place: PlaceName;
   readonly page: PageName;
-  /** The runs or the task that the page shows. */
+  /** The runs, the training or the task that the page shows. */
   readonly names: readonly string[];
 }
 

@@ -93,10 +93,18 @@ test("describes a version's metrics and origin", () => {
   };
   expect(metricsOf(version).flat()).toEqual(["accuracy", "95.6\u00a0%", "loss", "0.13"]);
   expect(metricsOf({ ...version, client_means: ["loss"] })[1]).toEqual(["loss (mean over clients)", "0.13"]);
-  const lineages = [{ run_id: "monday", round: 15, base_version: 1 }, { training_id: "t-1" }, {}];
+  const lineages = [
+    { run_id: "monday", round: 15, base_version: 1 },
+    { training_id: "t-1" },
+    { source: "huggingface:facebook/detr-resnet-50", trained_on: "COCO 2017" },
+    { source: "npm:other", trained_on: "cats" },
+    {},
+  ];
   expect(lineages.map((lineage) => originOf({ ...version, lineage }))).toEqual([
-    { run: "monday", words: "15 federated rounds, from version 1" },
-    { run: null, words: "central training t-1" },
-    { run: null, words: "imported" },
+    { name: "monday", link: "#runs/monday", words: "15 federated rounds, from version 1" },
+    { name: "t-1", link: "#trainings/t-1", words: "central training" },
+    { name: "DETR ResNet-50", link: null, words: "pretrained on COCO 2017" },
+    { name: "npm:other", link: null, words: "pretrained on cats" },
+    { name: null, link: null, words: "imported" },
   ]);
 });

@@ -171,6 +171,15 @@ test("sends an administrator's requests", async () => {
   ]);
 });
 
+test("asks for a report, and names the command if that takes too long", async () => {
+  service.answers = [
+    () => Response.json({ url: "https://example.com/r", expires_at: "" }),
+    refusal(503, "too_slow", ""),
+  ];
+  expect([await runs.report("a"), ...service.requests]).toEqual(["https://example.com/r", "POST /runs/a/report {}"]);
+  expect(messageFor(await failureOf(runs.report("a"))).text).toContain("edgetrain report");
+});
+
 test.each([
   [403, "not_an_admin", "Only administrators may do this."],
   [403, "", "Your account may not do this."],

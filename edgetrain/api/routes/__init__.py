@@ -13,6 +13,7 @@ from edgetrain.api.predictions import routes as predictions
 from edgetrain.api.rounds import routes as rounds
 from edgetrain.api.routes.base import ApiRoute, Function, Reply
 from edgetrain.api.runs import routes as runs
+from edgetrain.api.trainings import routes as trainings
 
 ROUTES: Final[dict[str, ApiRoute]] = {
     **predictions.ROUTES,
@@ -20,6 +21,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     **models.ROUTES,
     **rounds.ROUTES,
     **runs.ROUTES,
+    **trainings.ROUTES,
     **fleet.ROUTES,
     **changes.ROUTES,
     **devices.ROUTES,

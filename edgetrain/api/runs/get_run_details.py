@@ -7,11 +7,12 @@ from functools import lru_cache, partial
 from itertools import takewhile
 from typing import Final
 
-from edgetrain import keys, limits
+from edgetrain import keys
 from edgetrain.api.callers import is_admin
-from edgetrain.api.http import Request, Response, fresh, parameters, shown, utc
+from edgetrain.api.http import Request, Response, fresh, parameters, shown
 from edgetrain.api.ports import Uploads
 from edgetrain.api.runs.messages import ReportLink, RunCost, RunDetails
+from edgetrain.api.runs.report_links import link_to
 from edgetrain.api.runs.watched_rounds import AT_ONCE, READING_SECONDS
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
 from edgetrain.contracts.quality import Verdict
@@ -92,7 +93,4 @@ def _verdict(stores: Stores, row: RunRow) -> Verdict | None:
 def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:
     """Return the report that the run's latest execution wrote at its end, if it has."""
     key = keys.run_report(row.run_id, keys.run_id_from(row.execution_arn.rsplit(":", 1)[-1]))
-    if reports.find(key) is None:
-        return None
-    seconds = limits.DOWNLOAD_SECONDS
-    return ReportLink(url=reports.presigned(key, seconds=seconds), expires_at=utc(now + seconds, "seconds"))
+    return None if reports.find(key) is None else link_to(reports, key, now)

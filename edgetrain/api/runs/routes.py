@@ -148,6 +148,35 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             variables=(DATA, RUNS, MODELS, STATE_TABLE),
         ),
     ),
+    "WriteRunReport": ApiRoute(
+        "POST /runs/{run}/report",
+        "runs",
+        "Write a run's report as it stands, also if the run is running or stopped (administrators)",
+        {200: Reply("A link to the report", run_messages.ReportLink)},
+        ("not_an_admin", "run_not_found", "too_slow", *STORED),
+        scopes=WATCHERS,
+        # It reads what the state WriteReport reads, and cannot write the report of a run's end.
+        function=Function(
+            access=Access(
+                data=Objects(reads=(patterns.DATA_INDEX,)),
+                models=Objects(reads=(patterns.PROGRAM_SPECS,)),
+                runs=Objects(
+                    reads=(patterns.RUN, *RECORDS, patterns.QUALITY, patterns.INTERIM_REPORTS),
+                    writes=(patterns.INTERIM_REPORTS,),
+                ),
+                state_table=(
+                    READS_RUN,
+                    Rows(actions=("BatchGetItem",), partitions=(patterns.CLIENT_ROWS,)),
+                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
+                ),
+            ),
+            variables=(MACHINE, DATA, RUNS, MODELS, STATE_TABLE),
+            executions=("DescribeExecution",),
+            memory_mb=limits.LAMBDA_VCPU_MB,
+            rate=limits.OPERATOR_RATE,
+            burst=limits.OPERATOR_BURST,
+        ),
+    ),
     "PlanRun": ApiRoute(
         "POST /plans",
         "runs",

@@ -6,7 +6,7 @@ from dataclasses import replace
 from edgetrain import keys
 from edgetrain.errors import UsageError
 from edgetrain.history.facts import RunFacts
-from edgetrain.history.reading import read_facts
+from edgetrain.history.reading import read_current_facts
 from edgetrain.reporting.comparison import MOST_RUNS, comparison
 from edgetrain.reporting.page import report
 from edgetrain.reporting.picture_files import pictures_of
@@ -23,8 +23,7 @@ def run_facts(federation: Federation, run_id: str) -> RunFacts:
     Raises:
         RunNotFound: a run does not exist.
     """
-    state = state_of(federation, run_id)
-    return replace(read_facts(federation, run_id), status=state.status, error=state.error, cause=state.cause)
+    return read_current_facts(federation, state_of(federation, run_id))
 
 
 def write_page(federation: Federation, run_ids: Sequence[str]) -> str:

@@ -19,6 +19,7 @@ from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary
 from edgetrain.sdk.runs.records import failure
 from edgetrain.stores.base import ObjectStore, find_record
+from edgetrain.stores.central.trainings import training_ids
 from edgetrain.stores.executions import Execution, Executions, StepFunctionsExecutions
 from edgetrain.stores.s3 import S3ObjectStore
 
@@ -109,11 +110,7 @@ def epoch_of(line: str) -> int | None:
 
 def list_trainings(trainings: Trainings) -> Iterator[TrainingSummary]:
     """List all central trainings, newest first."""
-    documents = [
-        read_training(trainings, key.split("/")[1])
-        for key in trainings.runs.keys(keys.TRAININGS_PREFIX)
-        if key.endswith(f"/{keys.TRAINING_FILE}")
-    ]
+    documents = [read_training(trainings, training_id) for training_id in training_ids(trainings.runs)]
     for training in sorted(documents, key=lambda training: training.created_at, reverse=True):
         yield TrainingSummary(**training.model_dump(include=set(TrainingSummary.model_fields)))
 

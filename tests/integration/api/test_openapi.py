@@ -19,10 +19,10 @@ LEFT_OUT = {
     "unsupported_method": "API Gateway answers 404, not 405, to a method that a path has no route for",
     "allow_header_conformance": "and with that no Allow header",
 }
-#: A run has its details only when the state machine has begun it, a moment after `POST /runs`.
+#: A run has its details and a report only when the state machine has begun it, a moment after `POST /runs`.
 SETTINGS = """
 [[operations]]
-include-path = "/runs/{run}/details"
+include-path-regex = "^/runs/.run./(details|report)$"
 checks.ensure_resource_availability.enabled = false
 """
 EXAMPLES = 20
@@ -91,4 +91,4 @@ def test_schemathesis_finds_no_answer_that_was_not_promised(api, token, tmp_path
     (tmp_path / "schemathesis.toml").write_text(SETTINGS)
     ended = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=280)
     assert ended.returncode == 0, ended.stdout
-    assert "Tested: 30" in ended.stdout, ended.stdout  # all except for the document itself
+    assert "Tested: 32" in ended.stdout, ended.stdout  # all except for the document itself

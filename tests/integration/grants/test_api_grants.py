@@ -36,6 +36,7 @@ from tests.integration.federation.conftest import Player
 from tests.integration.grants.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed, short
 from tests.session_cloud import DeployedApi, folder_of, say, throttled_function
 from tests.unit.fakes.contributions import offer_of, update_of
+from tests.unit.reporting.trainings import stored_training
 
 SAMPLE: Final = 6
 TASK: Final = "objects"
@@ -64,6 +65,8 @@ class Callers:
         try:
             self._ask_as_people(number)
             self._ask_about_models()
+            with stored_training(self.api.cloud.federation.runs):
+                self._ask("ListTrainings", "GET", "/trainings", headers=self.operator)
             self._ask_in_a_round(self._ask_as_device(number), number)
             self._ask_as_site(number)
             self._ask_about_the_fleet(number)
@@ -178,6 +181,8 @@ class Callers:
         live = self._ask("GetRun", "GET", f"/runs/{run_id}", headers=self.reviewer).json()["live"]
         assert live["waiting"]["places"] == 2
         self._ask("GetRunDetails", "GET", f"/runs/{run_id}/details", headers=self.operator)
+        report = self._ask("WriteRunReport", "POST", f"/runs/{run_id}/report", headers=self.operator).json()
+        self._fetch("WriteRunReport", report["url"])
         with refusal_of("AddHeartbeat"):
             device.heartbeat(ticket)
         with refusal_of("AddUpdate"):

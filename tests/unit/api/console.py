@@ -5,7 +5,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from edgetrain import limits
 from edgetrain.api.changes.list_changes import list_changes
+from edgetrain.api.deadline import Deadline
 from edgetrain.api.fleet import change_fleet
 from edgetrain.api.fleet.invite_to_fleet import invite_device, invite_site
 from edgetrain.api.fleet.list_fleet import list_devices, list_sites
@@ -18,6 +20,9 @@ from edgetrain.api.routes import ROUTES
 from edgetrain.api.runs.get_run_details import RunCosts, get_run_details
 from edgetrain.api.runs.plan_options import get_plan_options
 from edgetrain.api.runs.plan_run import plan_run
+from edgetrain.api.runs.status import Runs
+from edgetrain.api.runs.write_run_report import write_run_report
+from edgetrain.api.trainings.list_trainings import Trainings, list_trainings
 from edgetrain.contracts import DeviceRow, SiteRow, VersionPromotion
 from edgetrain.lambda_entry.route_entry import Route, serve_routes
 from edgetrain.reporting.planning import Platform, estimate
@@ -42,6 +47,7 @@ OPERATOR = {"cognito:groups": "[operators]", "scope": "edgetrain/detect edgetrai
 PLATFORM = Platform(
     architecture="x86_64", memory=None, is_local=False, reads_examples=False, concurrency_quota=lambda: 1_000
 )
+DEADLINE = Deadline(limits.DETECTION_SECONDS)
 JOINED = "1970-01-01T00:00:00+00:00"
 
 
@@ -72,9 +78,12 @@ class Console:
             devices=cloud.devices, sites=self.sites, publisher=cloud.publisher, keeper=None, operator="1" * 12, api=API
         )
         context = StoredContext(stores, stores.memory, describe=self.executions.describe, asks_keeper=False)
+        runs = Runs(stores.state_table, self.executions)
         lack = partial(lack_of_devices, cloud.devices.devices, self.tickets)
         return {
             "GetRunDetails": partial(get_run_details, stores, stores.runs, self.costs, self.world.clock),
+            "WriteRunReport": partial(write_run_report, stores, runs, stores.runs, DEADLINE, self.world.clock),
+            "ListTrainings": partial(list_trainings, Trainings(stores.runs)),
             "PlanRun": partial(plan_run, context, partial(estimate, stores, PLATFORM), lack),
             "GetPlanOptions": partial(get_plan_options, stores, self.sites),
             "ListModels": partial(list_models, catalogue, {"objects": 1}, cloud.devices, can_roll_out=self.signs),

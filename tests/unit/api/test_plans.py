@@ -21,6 +21,7 @@ from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.stores.base import read_record
 from edgetrain.stores.current_task import file_of
+from edgetrain.stores.executions import Execution
 from edgetrain.stores.run_context import StoredContext
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.tasks.builtin.digits import Digits
@@ -248,6 +249,31 @@ def test_only_readers_of_the_report_get_it_and_the_names_of_sites(console: Conso
     assert (found["input"]["sites"], keys.run_report(RUN, RUN) in found["report"]["url"]) == (["north"], True)
     public = console.ask("GET", f"/runs/{RUN}/details", claims=VISITOR)
     assert (public.json["report"], public.json["site_count"], "north" in public.body) == (None, 1, False)
+
+
+def test_a_running_and_a_stopped_run_get_their_report_on_request(console: Console) -> None:
+    console.world.start(rounds=3)
+    console.world.play(1)
+    arn, runs = console.stores.state_table.run(RUN).execution_arn, console.stores.runs
+    console.executions.known[arn] = Execution(arn, "RUNNING")
+
+    def written() -> str:
+        url = console.ask("POST", f"/runs/{RUN}/report").json["url"]
+        (key,) = (key for key in runs.keys(f"runs/{RUN}/reports/") if key in url)
+        return runs.get(key).decode()
+
+    assert (">running<" in written(), "1 round of 3" in written()) == (True, True)
+    console.executions.stop(arn, "by a test")
+    assert ">aborted<" in written()
+    assert len(list(runs.keys(f"runs/{RUN}/reports/"))) == 2
+    assert console.ask("GET", f"/runs/{RUN}/details").json["report"] is None, "that is the report of a run's end"
+
+
+def test_a_run_without_records_has_no_report(console: Console) -> None:
+    console.executions.start("starting", '{"task": "toy"}')
+    assert [console.ask("POST", f"/runs/{name}/report").error for name in ("starting", "never")] == [
+        "run_not_found"
+    ] * 2
 
 
 def test_named_cohorts_are_left_out(console: Console) -> None:

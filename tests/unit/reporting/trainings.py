@@ -1,5 +1,7 @@
 """The records of a detector's central training in memory, as the steps and SageMaker write them."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -25,6 +27,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.sdk.data.task_data import encode_examples, store_test
+from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.central.jobs import JobUsage
 from tests.unit.fakes.stores import memory_stores
 
@@ -170,3 +173,17 @@ def promoted() -> Trained:
         made.stores.models.put(keys.model_file(TASK, 2, name), record.model_dump_json().encode())
     made.end("PROMOTED", version=2)
     return made
+
+
+@contextmanager
+def stored_training(runs: ObjectStore) -> Iterator[str]:
+    """Put the records of a promoted training into a bucket for a while, and return its id."""
+    trained = begun()
+    score(trained)
+    trained.end("PROMOTED", version=2)
+    for key in trained.stores.runs.keys(keys.TRAININGS_PREFIX):
+        runs.put_once(key, trained.stores.runs.get(key))
+    try:
+        yield ID
+    finally:
+        runs.delete(list(runs.versions(keys.training_file(ID, ""))))

@@ -65,7 +65,7 @@ MADE_OF_THESE = {
     "GET /device/site/work",
     "GET /device/models/{task}",
 }
-NOT_OF_TRAINING = {"GET /feedback/{task}", "GET /feedback/{task}/{id}", "GET /openapi.json"}
+NOT_OF_TRAINING = {"GET /feedback/{task}", "GET /feedback/{task}/{id}", "GET /openapi.json", "GET /trainings"}
 #: Only operators get these. They show what the operator's commands show.
 OF_OPERATORS = {"GET /changes", "GET /devices", "GET /sites", "GET /models/{task}/promotions/{id}"}
 ASKED_AT_THE_CONSOLE = {

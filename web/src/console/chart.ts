@@ -1,4 +1,4 @@
-/** A chart of a metric over rounds, with a line for each run. It fills any width without scaling its text. */
+/** A chart of a metric over rounds or epochs, with a line for each run. It fills any width without scaling its text. */
 
 import { shape } from "../page/charts";
 import { make } from "../page/elements";
@@ -20,7 +20,7 @@ export const MOST_LINES = 8;
 const MOST_DOTS = 30;
 
 /** Draw lines. The picture is hidden from screen readers: a table or a text near it has to say the same. */
-export function chart(title: string, isShare: boolean, lines: readonly Line[]): HTMLElement {
+export function chart(title: string, isShare: boolean, lines: readonly Line[], step = "round"): HTMLElement {
   const all = lines.flat();
   const marks = valueMarks(
     all.flatMap(({ value, band }) => [value, ...(band ?? [])]),
@@ -41,7 +41,7 @@ export function chart(title: string, isShare: boolean, lines: readonly Line[]): 
     plot.append(shape("line", { x1: 0, x2: "100%", y1: at, y2: at }), label(words, "value", { x: -8, y: at, dy: 4 }));
   }
   plot.append(...roundMarks(last).map((round) => label(plain(round), "", { x: `${x(round)}%`, y: "100%", dy: 20 })));
-  plot.append(label("round", "", { x: "50%", y: "100%", dy: 38 }));
+  plot.append(label(step, "", { x: "50%", y: "100%", dy: 38 }));
   for (const [index, points] of lines.entries()) {
     const stretched = shape("svg", { class: `line-${index}`, viewBox: "0 0 100 100", preserveAspectRatio: "none" });
     const edge = (end: 0 | 1) => points.flatMap(({ round, band }) => (band ? [`${x(round)},${y(band[end])}`] : []));

@@ -1,4 +1,4 @@
-/** The console: runs, models, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
+/** The console: runs, central trainings, models, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
 
 import "./console.css";
 import "./chart.css";
@@ -15,6 +15,7 @@ import { showNewRun } from "./runs/new_run";
 import { showRuns } from "./runs/run_list";
 import { showRun } from "./runs/run_view";
 import { type Context, Screen } from "./screen";
+import { showTraining, showTrainings } from "./trainings_view";
 
 type View = (screen: Screen, names: readonly string[]) => Promise<void>;
 
@@ -22,6 +23,7 @@ const VIEWS: Partial<Record<PageName, View>> = {
   runs: (screen, [id]) => (id === undefined ? showRuns(screen, []) : showRun(screen, id)),
   compare: showRuns,
   "new-run": (screen, [like]) => (screen.rights.runs ? showNewRun(screen, like ?? null) : showRuns(screen, [])),
+  trainings: (screen, [id]) => (id === undefined ? showTrainings(screen) : showTraining(screen, id)),
   models: (screen, [task]) => showModels(screen, task ?? null),
   predict: (screen, [task]) => showPredict(screen, task ?? null),
   devices: showDevices,

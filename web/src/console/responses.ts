@@ -387,6 +387,27 @@ export const PlanOptions = record({
 });
 export type PlanOptions = Read<typeof PlanOptions>;
 
+export const TrainingEntry = record({
+  training_id: anyText,
+  task: anyText,
+  status: oneOf("UNFINISHED", "PROMOTED", "REJECTED", "FAILED"),
+  started_at: anyText,
+  version: optional(number),
+  why: optional(anyText),
+  input: fields,
+  result: optional(RunResult),
+  live_value: optional(number),
+  verdict: optional(Verdict),
+  history: listOf(mapOf(number)),
+});
+export type TrainingEntry = Read<typeof TrainingEntry>;
+
+export const TrainingList = record({
+  trainings: listOf(TrainingEntry),
+  next: optional(anyText),
+});
+export type TrainingList = Read<typeof TrainingList>;
+
 export const VersionFailure = record({
   version: number,
   sequence: number,

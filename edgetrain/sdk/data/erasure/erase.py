@@ -13,6 +13,7 @@ from edgetrain.sdk.data.erasure.successors import has_client
 from edgetrain.sdk.data.erasure.updates import delete_updates, erased_rounds, has_updates
 from edgetrain.sdk.documents import ErasedDocument
 from edgetrain.stores.base import find_record, read_record
+from edgetrain.stores.central.trainings import training_ids
 from edgetrain.stores.current_task import find_index
 
 
@@ -100,7 +101,7 @@ def _runs_of(federation: Federation, task: str) -> list[RunRow]:
 
 def _trainings_of(federation: Federation, task: str) -> Iterator[TrainingRecord]:
     runs = federation.runs
-    found = (key for key in runs.keys(keys.TRAININGS_PREFIX) if key.endswith(f"/{keys.TRAINING_FILE}"))
+    found = (keys.training_file(training_id, keys.TRAINING_FILE) for training_id in training_ids(runs))
     return (training for key in found if (training := read_record(runs, key, TrainingRecord)).task == task)
 
 

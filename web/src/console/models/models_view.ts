@@ -54,7 +54,9 @@ class ModelView {
   ) {
     this.#mayRollOut = screen.rights.operates && catalogue.can_roll_out;
     const tools: Column<Row> = { title: "Actions", look: "tools", cell: (row) => this.#tools(row) };
-    this.#table = new Table("Versions", [...COLUMNS, tools], ({ version }) => String(version));
+    const published: Column<Row> = { title: "Published", cell: ({ created_at: created }) => moment(created) };
+    const columns = [...COLUMNS, originColumn(screen.rights.runs), published, tools];
+    this.#table = new Table("Versions", columns, ({ version }) => String(version));
     this.#older = screen.button("Show older versions", () => this.more());
     this.#rollBack = screen.button("Roll back devices", async () => {
       const { task, rollout } = this.model;
@@ -184,12 +186,14 @@ const COLUMNS: readonly Column<Row>[] = [
         unitWords(epsilon.unit, epsilon.delta, epsilon.is_declared),
       ),
   },
-  {
-    title: "Origin",
-    cell: (version) => {
-      const { run, words } = originOf(version);
-      return run === null ? words : twoLines(link(linkTo("runs", run), run), words);
-    },
-  },
-  { title: "Published", cell: ({ created_at: created }) => moment(created) },
 ];
+
+/** Return the column that says where a version comes from. Not everybody may open the page of a central training. */
+function originColumn(seesTrainings: boolean): Column<Row> {
+  const cell = (version: Row) => {
+    const { name, link: page, words } = originOf(version);
+    const isLinked = page !== null && (seesTrainings || "run_id" in version.lineage);
+    return name === null ? words : twoLines(isLinked ? link(page, name) : name, words);
+  };
+  return { title: "Origin", cell };
+}

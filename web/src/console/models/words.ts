@@ -1,5 +1,6 @@
 /** Texts about models. (Error messages are in `failures.ts`.) */
 
+import { linkTo } from "../../links";
 import { counted } from "../../page/words";
 import { headingOf, measured, plain } from "../numbers";
 import type { Figure } from "../parts";
@@ -71,12 +72,30 @@ export function metricsOf({
   );
 }
 
-/** Describe where a version comes from. `run` is the federated run that made it, if any. */
-export function originOf({ lineage }: Version): { readonly run: string | null; readonly words: string } {
-  const { run_id: run, training_id: training, base_version: base, round } = lineage;
+/** The beginning of a pretrained version's `source` -> its model. */
+const PRETRAINED = [
+  ["npm:@mediapipe/objectron@", "SSD MobileNetV2"],
+  ["huggingface:facebook/detr-resnet-50", "DETR ResNet-50"],
+] as const;
+
+/** Describe where a version comes from: the `name` of a run, a training or a pretrained model, and the `link` to its page. */
+export function originOf({ lineage }: Version): {
+  readonly name: string | null;
+  readonly link: string | null;
+  readonly words: string;
+} {
+  const { run_id: run, training_id: training, base_version: base, round, source, trained_on: data } = lineage;
   const from = typeof base === "number" ? `, from version ${base}` : "";
   if (typeof run === "string") {
-    return { run, words: `${typeof round === "number" ? counted(round, "federated round") : "federated"}${from}` };
+    const words = `${typeof round === "number" ? counted(round, "federated round") : "federated"}${from}`;
+    return { name: run, link: linkTo("runs", run), words };
   }
-  return { run: null, words: typeof training === "string" ? `central training ${training}${from}` : "imported" };
+  if (typeof training === "string") {
+    return { name: training, link: linkTo("trainings", training), words: `central training${from}` };
+  }
+  if (typeof source === "string" && typeof data === "string") {
+    const name = PRETRAINED.find(([beginning]) => source.startsWith(beginning))?.[1] ?? source;
+    return { name, link: null, words: `pretrained on ${data}` };
+  }
+  return { name: null, link: null, words: "imported" };
 }

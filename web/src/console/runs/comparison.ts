@@ -13,6 +13,8 @@ import type { Difference, Runs } from "./runs";
 import { type WatchedRun, watchRun } from "./watcher";
 
 const DIFFERENCES = "Settings that differ";
+/** More differences are folded, because they would push the list of runs off the screen. */
+const UNFOLDED = 6;
 
 interface Compared {
   readonly polling: AbortController;
@@ -112,7 +114,11 @@ export class Comparison {
       void this.screen.load(async () => {
         const found = await this.runs.differences(ids);
         if (ids === this.#differing) {
-          fill(this.#differences, make("h3", {}, DIFFERENCES), differencesTable(ids, found));
+          const summary = make("summary", {}, `${DIFFERENCES}: ${found.length}`);
+          fill(
+            this.#differences,
+            make("details", { open: found.length <= UNFOLDED }, summary, differencesTable(ids, found)),
+          );
         }
       });
     }
@@ -121,7 +127,7 @@ export class Comparison {
 
 function differencesTable(ids: readonly string[], differences: readonly Difference[]): HTMLElement {
   if (differences.length === 0) {
-    return hint("None: the runs have the same settings, data and program.");
+    return hint("The runs have the same settings, data and program.");
   }
   const columns: readonly Column<Difference>[] = [
     { title: "Setting", cell: ({ setting }) => make("span", {}, ...breakable(setting)) },

@@ -100,7 +100,11 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
 
   const about = make("p", { className: "lead" }, "In each round of a run, clients train the model on their own data.");
   screen.show(
-    toolbar(about, screen.rights.runs && link(linkTo("new-run"), "Start a run", "button primary")),
+    toolbar(
+      about,
+      screen.rights.runs && link(linkTo("trainings"), "Central trainings", "button"),
+      screen.rights.runs && link(linkTo("new-run"), "Start a run", "button primary"),
+    ),
     comparison.element,
     card("All runs", search, status, table.element, toolbar(place, back, forward)),
   );
@@ -133,15 +137,17 @@ const COLUMNS: readonly Column<Run>[] = [
   { title: "Task", cell: ({ task }) => task },
   { title: "Strategy", cell: ({ strategy }) => strategy },
   { title: "Rounds", look: "number", cell: ({ rounds_done: done, rounds }) => `${plain(done)} of ${plain(rounds)}` },
-  {
-    title: "Result",
-    cell: ({ result }) =>
-      result &&
-      twoLines(make("strong", {}, measured(result.value, result.shown.is_share)), result.shown.title.toLowerCase()),
-  },
+  { title: "Result", cell: resultCell },
   { title: "Privacy", cell: privacyBadges },
   { title: "Started", cell: ({ started_at: started }) => moment(started) },
 ];
+
+export function resultCell({ result }: Pick<Run, "result">): HTMLElement | null {
+  return (
+    result &&
+    twoLines(make("strong", {}, measured(result.value, result.shown.is_share)), result.shown.title.toLowerCase())
+  );
+}
 
 /** Return badges for a run's epsilon and its masks; null if it has neither. */
 export function privacyBadges(run: Run): HTMLElement | null {

@@ -7,7 +7,7 @@ import { disconnectedWords } from "../../retrying";
 import { chart } from "../chart";
 import { VERDICT_TITLE, verdictParagraphs } from "../models/verdict";
 import { measured, moment, plain, timeSpan } from "../numbers";
-import { badge, card, code, facts, figures, hint, link, statusLine, toolbar } from "../parts";
+import { badge, card, facts, figures, hint, link, statusLine, toolbar } from "../parts";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { curvesOf, curveWords, lastMeasured, spreadWords } from "./curves";
@@ -53,7 +53,8 @@ class RunView {
   readonly #settings = make("div", { hidden: true });
   readonly #model = link("", "Model", "button");
   readonly #report = make("a", { className: "button", target: "_blank", rel: "noreferrer", hidden: true }, "Report");
-  readonly #noReport = hint();
+  /** Takes the place of the link while the run has stored no report. */
+  readonly #writeReport: HTMLButtonElement;
   readonly #again = link("", "Start a run like this", "button");
   readonly #advice = hint();
   readonly #stop: HTMLButtonElement;
@@ -76,11 +77,12 @@ class RunView {
     this.#runs = new Runs(screen.api);
     this.#stop = screen.button("Stop", () => this.#runs.stop(id).then(() => void this.watch(false)));
     this.#resume = screen.button("Resume", () => this.#runs.resume(id).then(() => void this.watch(true)));
+    this.#writeReport = screen.button("Report", () => this.#openReport());
     this.#all = screen.button("Show all rounds", async () => {
       this.#listed = Number.POSITIVE_INFINITY;
       this.#showRounds(this.#watched?.rounds ?? []);
     });
-    for (const tool of [this.#stop, this.#resume, this.#model, this.#again]) {
+    for (const tool of [this.#writeReport, this.#stop, this.#resume, this.#model, this.#again]) {
       tool.hidden = true;
     }
     screen.signal.addEventListener("abort", () => this.#polling.abort());
@@ -88,20 +90,14 @@ class RunView {
       toolbar(
         make("div", {}, this.#about, this.#badges),
         this.#report,
+        this.#writeReport,
         this.#model,
         this.#again,
         this.#stop,
         this.#resume,
       ),
       this.#figures,
-      make(
-        "section",
-        { className: "card", ariaLabel: "Status" },
-        this.#status,
-        this.#advice,
-        this.#live,
-        this.#noReport,
-      ),
+      make("section", { className: "card", ariaLabel: "Status" }, this.#status, this.#advice, this.#live),
       ...[this.#verdict, this.#results, this.#refused, this.#rounds, this.#settings],
     );
     setText(this.#status, "Loading...");
@@ -182,11 +178,7 @@ class RunView {
     reveal(this.#verdict, verdict !== null && card(VERDICT_TITLE, ...verdictParagraphs(verdict)));
     this.#report.hidden = report === null;
     this.#report.href = report?.url ?? "";
-    const command = [
-      "A run stores its report when it finishes or fails. Until then: ",
-      code(`edgetrain report ${this.id}`),
-    ];
-    fill(this.#noReport, ...(report === null && this.screen.rights.runs ? command : []));
+    this.#writeReport.hidden = report !== null || !this.screen.rights.runs;
     if (this.#watched !== null) {
       this.#showHead(this.#watched);
     }
@@ -199,6 +191,21 @@ class RunView {
         facts(settings.filter(([name]) => !MAIN.test(name))),
       );
       reveal(this.#settings, card("Settings", facts(settings.filter(([name]) => MAIN.test(name))), others));
+    }
+  }
+
+  /** Open the report as it stands. Browsers allow a new tab only at once after a click, so that comes first. */
+  async #openReport(): Promise<void> {
+    const tab = open();
+    if (tab !== null) {
+      tab.opener = null;
+      tab.document.body.textContent = "Writing the report...";
+    }
+    try {
+      (tab ?? window).location.assign(await this.#runs.report(this.id));
+    } catch (error) {
+      tab?.close();
+      throw error;
     }
   }
 

@@ -47,6 +47,12 @@ export class Runs {
     return this.#request(path`/runs/${run}/details`, responses.RunDetails);
   }
 
+  /** Have the report of a run written as it stands, and return its URL. */
+  async report(run: string): Promise<string> {
+    const kinds = { ...KINDS, too_slow: "report-too-long" } as const;
+    return (await request(this.api, path`/runs/${run}/report`, responses.ReportLink, postRequest({}), kinds)).url;
+  }
+
   /** Fetch the tasks and strategies with which a run can start, and the settings of the run that it should be `like`. */
   options(like: string | null): Promise<Options> {
     return this.#request(like === null ? "/plans/options" : path`/plans/options?like=${like}`, responses.PlanOptions);

@@ -1,0 +1,66 @@
+"""`GET /trainings`: list the central trainings in pages, newest first. Only administrators may."""
+
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, partial
+
+from edgetrain import keys, limits
+from edgetrain.api.callers import check_admin
+from edgetrain.api.http import Request, Response, fresh, page_after, read_query
+from edgetrain.api.queries import TrainingsQuery
+from edgetrain.api.runs.messages import RunResult
+from edgetrain.api.runs.watched_rounds import AT_ONCE, shown_of
+from edgetrain.api.trainings.messages import TrainingEntry, TrainingList
+from edgetrain.contracts import ScoredModel, TrainingOutcome, TrainingRecord
+from edgetrain.detection.verdicts import verdict_of
+from edgetrain.stores.base import ObjectStore, find_record, read_record
+from edgetrain.stores.central.trainings import training_ids
+
+
+class Trainings:
+    """The central trainings of a deployment. Their records never change, so each is read once."""
+
+    def __init__(self, runs: ObjectStore) -> None:
+        self._runs, self._record = runs, cache(self._read)
+
+    def records(self, only: str | None) -> dict[str, TrainingRecord]:
+        """Return the records by id, newest first: all, or `only` one."""
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            found = list(pool.map(self._record, (one for one in training_ids(self._runs) if only in (None, one))))
+        return {one.training_id: one for one in sorted(found, key=lambda one: one.created_at, reverse=True)}
+
+    def entry(self, record: TrainingRecord, *, has_history: bool) -> TrainingEntry:
+        """Return a training with its score and its outcome, as far as it has them."""
+        outcome = find_record(self._runs, keys.training_file(record.training_id, keys.OUTCOME_FILE), TrainingOutcome)
+        scored = find_record(self._runs, keys.training_file(record.training_id, keys.SCORED_FILE), ScoredModel)
+        metrics, live = ({}, {}) if scored is None else (scored.metrics, scored.live_metrics or {})
+        shown = shown_of(metrics)
+        return TrainingEntry(
+            training_id=record.training_id,
+            task=record.task,
+            status="UNFINISHED" if outcome is None else outcome.status,
+            started_at=record.created_at,
+            version=None if outcome is None else outcome.version,
+            why=None if outcome is None else outcome.why,
+            input=record.input.model_dump(mode="json", exclude={"training_id"}),
+            result=RunResult(shown=shown, value=metrics[shown.name]) if shown.name in metrics else None,
+            live_value=live.get(shown.name),
+            verdict=None if scored is None else verdict_of(metrics, scored.quality, is_federated=False),
+            history=scored.history if scored is not None and has_history else (),
+        )
+
+    def _read(self, training_id: str) -> TrainingRecord:
+        return read_record(self._runs, keys.training_file(training_id, keys.TRAINING_FILE), TrainingRecord)
+
+
+def list_trainings(trainings: Trainings, request: Request) -> Response:
+    """Return one page, or with `id` one training and the metrics of its epochs.
+
+    Raises:
+        RequestRefused: the caller is not an administrator, or a parameter is wrong.
+    """
+    check_admin(request)
+    query = read_query(request, TrainingsQuery)
+    page, following = page_after(trainings.records(query.id), query.next, limits.RUNS_PAGE)
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        entries = tuple(pool.map(partial(trainings.entry, has_history=query.id is not None), page))
+    return fresh(TrainingList(trainings=entries, next=following))

@@ -1,0 +1,34 @@
+"""The API's responses about central trainings."""
+
+from typing import Any, Literal
+
+from pydantic import Field
+
+from edgetrain.api.runs.messages import RunResult
+from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.quality import Verdict
+
+
+class TrainingEntry(Contract):
+    """A central training."""
+
+    training_id: Identifier
+    task: Identifier
+    status: Literal["UNFINISHED", "PROMOTED", "REJECTED", "FAILED"] = Field(
+        description="`UNFINISHED`: it is running, or its execution was stopped."
+    )
+    started_at: str = Field(description="UTC, ISO 8601.")
+    version: int | None = Field(description="The published version.")
+    why: str | None = Field(description="Why it was promoted, was rejected or has failed.")
+    input: dict[str, Any] = Field(description="The input with its defaults.")
+    result: RunResult | None = Field(description="The main metric on the test set.")
+    live_value: float | None = Field(description="That of the version which was live, on the same examples.")
+    verdict: Verdict | None = Field(description="How good it is, if it is a detector.")
+    history: tuple[dict[str, float], ...] = Field(description="The metrics of each epoch. Empty without `id`.")
+
+
+class TrainingList(Contract):
+    """Some central trainings, newest first. `next` is for the following page; null: this is the last page."""
+
+    trainings: tuple[TrainingEntry, ...]
+    next: Identifier | None
