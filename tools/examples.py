@@ -1,6 +1,7 @@
 """Write the tutorials' files into examples/, a folder for each tutorial: `python -m tools.examples`."""
 
 import re
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
@@ -43,7 +44,8 @@ def example_files() -> dict[Path, str]:
     """Return the files of each tutorial that has any, with its commands as `run.sh`."""
     files: dict[Path, str] = {}
     for page in sorted((ROOT / "docs" / "tutorials").glob("*.md")):
-        for name, title in (SECTIONS.get(page.stem) or {page.stem: None}).items():
+        parts: Mapping[str, str | None] = SECTIONS.get(page.stem) or {page.stem: None}
+        for name, title in parts.items():
             folder = ROOT / "examples" / name
             blocks = list(BLOCK.finditer(section_of(page.read_text(encoding="utf-8"), title)))
             saved = {folder / block["file"]: block["text"] for block in blocks if block["file"]}

@@ -68,7 +68,7 @@ def _random(weights: Weights, rng: np.random.Generator, statistics: Collection[s
     drawn = {
         name: centred_uniform(rng, values.shape, 1 / sqrt(prod(values.shape[:-1]))) for name, values in weights.items()
     }
-    return {name: 0.5 + np.abs(values) if name in statistics else values for name, values in drawn.items()}
+    return {name: np.abs(values) + np.float32(0.5) if name in statistics else values for name, values in drawn.items()}
 
 
 def _assign(model: Any, weights: Weights) -> Weights:
