@@ -67,7 +67,7 @@ def _program(task: Task, name: str, progress: Progress | None, cache: Path | Non
         return _of_trainer(task, progress or _say_nothing)
     asked, task = task.with_model(name), real_task(task).with_model(name)
     with shown(progress, task.name) as report, ExitStack() as stack:
-        if cache is None and is_built_in(task):  # a user's file has done so already
+        if cache is None and known_file(task) is None:  # executing a file has done so already
             report(IMPORTING)
         with quiet():
             with recorded(known_file(task)):
