@@ -84,7 +84,7 @@ def _usually(default: Any, description: str | None = None, **bounds: Any) -> Any
 
 
 class PlannedCell(Contract):
-    """What a recurrent step computes. Its sources are a series, its mask, and dropout's factors for the inputs and for the state.
+    """A recurrent step's cell. The step's sources are a series, its mask, and dropout's factors for the inputs and for the state.
 
     The factors have one row for all gates, or one for each. Where the mask is 0, the state stays as it is.
     """

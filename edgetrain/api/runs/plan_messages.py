@@ -17,7 +17,7 @@ class TaskBudget(Contract):
 
 
 class TaskDefaults(Contract):
-    """What a run of a task gets if its input leaves it open."""
+    """The settings that a run of a task gets unless its input has them."""
 
     rounds: int
     seed: int

@@ -13,6 +13,7 @@ from typing import Any, Final
 import tensorflow as tf
 
 from edgetrain.contracts import TensorSpec
+from edgetrain.tasks.compiler.differentiating.tracing import specs_of
 from edgetrain.tasks.tensorflow_internals import (
     SavedModel,
     as_converter_writes,
@@ -44,11 +45,6 @@ class Signature:
     arguments: Sequence[TensorSpec]
     results: Sequence[str] | None = None
 
-    @property
-    def specs(self) -> list[Any]:
-        """Return the arguments as TensorFlow describes them."""
-        return [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in self.arguments]
-
     def chosen(self, values: Mapping[str, Tensor]) -> Mapping[str, Tensor]:
         """Return the signature's results among those of its function."""
         return values if self.results is None else {name: values[name] for name in self.results}
@@ -60,7 +56,7 @@ def program_of(signatures: Mapping[str, Signature]) -> bytes:
     Raises:
         ConverterError: LiteRT lacks an operator.
     """
-    distinct = {signature.function: signature.specs for signature in signatures.values()}
+    distinct = {signature.function: specs_of(signature.arguments) for signature in signatures.values()}
     graphs = {function: traced_graph(function, specs) for function, specs in distinct.items()}
     prefixes = {function: f"part{number}/" for number, function in enumerate(graphs)}
     saved = SavedModel(saved_model_schema_version=1)
@@ -100,7 +96,7 @@ def _concrete(signature: Signature) -> Any:
     def results(*arguments: Tensor) -> Mapping[str, Tensor]:
         return signature.chosen(signature.function(*arguments))
 
-    return tf.function(results, input_signature=signature.specs, autograph=False).get_concrete_function()
+    return tf.function(results, input_signature=specs_of(signature.arguments), autograph=False).get_concrete_function()
 
 
 def _compiled(folder: str, names: Iterable[str]) -> bytes:

@@ -136,9 +136,8 @@ def _places(weight: npt.NDArray[np.float32], blocks: Mapping[int, npt.NDArray[np
         for begin, block in blocks.items()
         if len(block) == weight.nbytes and block[: len(first)].tobytes() == first
     }
-    for axes in reversed(
-        [*permutations(range(weight.ndim))]
-    ):  # with axes of length 1 several orders fit: take the last
+    # With axes of length 1, several orders fit. The last one counts.
+    for axes in reversed([*permutations(range(weight.ndim))]):
         turned = weight.transpose(axes).view(np.uint32)
         for begin, block in alike.items():
             is_likely = begin not in places and np.array_equal(block[:GLANCE], turned.flat[:GLANCE])

@@ -23,11 +23,10 @@ class Traced:
     @classmethod
     def of(cls, function: Callable[..., Sequence[Tensor]], arguments: Sequence[TensorSpec]) -> Self:
         """Trace a function of tensors."""
-        wanted = [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in arguments]
         with functions_inside():
-            graph = traced_graph(function, wanted)
+            graph = traced_graph(function, specs_of(arguments))
         constants = {placeholder.op.name: outside for outside, placeholder in graph.captures}
-        return cls(graph.inputs[: len(wanted)], graph.outputs, constants)
+        return cls(graph.inputs[: len(arguments)], graph.outputs, constants)
 
     @property
     def operations(self) -> list[Operation]:
@@ -39,6 +38,11 @@ class Traced:
         tensors = {own.op.name: argument for own, argument in zip(self.arguments, arguments, strict=True)}
         tensors |= {name: tf.constant(value.numpy()) for name, value in self.constants.items()}
         return copied(self.outputs, tensors, replacements)
+
+
+def specs_of(arguments: Sequence[TensorSpec]) -> list[Any]:
+    """Return a function's arguments as TensorFlow describes them."""
+    return [tf.TensorSpec(argument.shape, argument.dtype, name=argument.name) for argument in arguments]
 
 
 @contextmanager
