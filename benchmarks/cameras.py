@@ -1,4 +1,4 @@
-"""Compare a detector trained by ten cameras with one trained on all pictures in one place: `python -m benchmarks.cameras`.
+"""Compare a detector trained by ten cameras with one trained on all images in one place: `python -m benchmarks.cameras`.
 
 A separate cloud is started, and generated scenes are imported once. The deployed state machines then run a central training, and a
 federation with a client for each camera. Both are measured by COCO's average precision on the same test scenes.
@@ -62,7 +62,7 @@ def main() -> None:
 
 
 def draw(run: RunDocument, training: TrainingDocument, file: Path) -> None:
-    """Plot AP50 over the passes over all pictures: central training on its validation part, and finally on the test scenes."""
+    """Plot AP50 over the passes over all images: central training on its validation part, and finally on the test scenes."""
     import matplotlib as mpl
     from matplotlib.figure import Figure
 
@@ -77,8 +77,8 @@ def draw(run: RunDocument, training: TrainingDocument, file: Path) -> None:
         label = f"federated, {len(run.rounds[-1].updates)} cameras: {here[-1][1]:.1f} %"
         axes.plot(*zip(*here, strict=True), color=FEDERATED, linewidth=2, label=label)
         axes.set_title(f"{run.input.task}: generated scenes", fontsize=13)
-        axes.set_xlabel("epochs over all cameras' pictures")
-        axes.set_ylabel("AP50 on pictures not trained on (%)")
+        axes.set_xlabel("epochs over all cameras' images")
+        axes.set_ylabel("AP50 on images not trained on (%)")
         axes.set_ylim(0, 100)
         axes.set_xlim(left=0)
         axes.grid(color="#e6e6e6", linewidth=0.8)

@@ -2,7 +2,7 @@
 
 One photograph is sent through API Gateway, Lambda and endpoint of a separate embedded cloud, and alternately through the model in this
 process (decode, rotate, scale, detect), so that other load on the machine affects both. Prints requests a second, p50 and p99 of both, and
-the API's overhead in milliseconds. The picture is first stored in S3, as in a deployment.
+the API's overhead in milliseconds. The image is first stored in S3, as in a deployment.
 """
 
 import argparse
@@ -67,7 +67,7 @@ class Api:
 
 
 class Bare:
-    """The same picture through the model in this process."""
+    """The same image through the model in this process."""
 
     def __init__(self, folder: Path, picture: bytes) -> None:
         self._detector = Detector(folder)

@@ -1,7 +1,7 @@
 """Measure the overhead of Edgetrain's code around a detector: `python -m benchmarks.detector`.
 
-Training: the central trainer's epochs (augmented pictures, validation with AP, checkpoints, reproducible results) alternate with a plain
-Keras loop with the same network, loss, batches and pictures. Detection: a device's processing of a photograph (decode, rotate, scale,
+Training: the central trainer's epochs (augmented images, validation with AP, checkpoints, reproducible results) alternate with a plain
+Keras loop with the same network, loss, batches and images. Detection: a device's processing of a photograph (decode, rotate, scale,
 model, boxes) alternates with the plain interpreter on a prepared tensor.
 """
 
@@ -35,12 +35,12 @@ from training_jobs.hyperparameters import Hyperparameters
 
 TASK = get_task("detection")
 BATCH = 32
-#: Target: the trainer's pictures a second relative to the plain loop's.
+#: Target: the trainer's images a second relative to the plain loop's.
 AIM = 0.9
 
 
 def scenes(count: int) -> Examples:
-    """Return generated pictures, a tenth of them for testing."""
+    """Return generated images, a tenth of them for testing."""
     parts = list(PictureSource(TASK, GeneratedScenes(count, 0), HoldOut()))
 
     def joined(*, held_out: bool) -> tuple[Any, Any]:
@@ -117,10 +117,8 @@ def main() -> None:
     if chosen.json:
         print(json.dumps({"pictures_per_second": rate, "ratio": ratio, "aim": AIM, "look_ms": seen}))
         return
-    print(
-        f"Python {platform.python_version()}, {chosen.repeats} turns of {chosen.epochs} epochs, {len(data.x)} pictures"
-    )
-    print(f"training  {rate:.0f} pictures/s, {ratio:.2f} of the bare loop's (aim >= {AIM})")
+    print(f"Python {platform.python_version()}, {chosen.repeats} turns of {chosen.epochs} epochs, {len(data.x)} images")
+    print(f"training  {rate:.0f} images/s, {ratio:.2f} of the bare loop's (aim >= {AIM})")
     print(f"a look    {seen['device']:.1f} ms, only the interpreter {seen['interpreter']:.1f} ms")
 
 

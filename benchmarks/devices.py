@@ -1,4 +1,4 @@
-"""Let device processes train a detector in an embedded cloud, each on its own folder of pictures. Nothing is imported."""
+"""Let device processes train a detector in an embedded cloud, each on its own folder of images. Nothing is imported."""
 
 import json
 import subprocess
@@ -41,7 +41,7 @@ class Camera:
         return [*EDGETRAIN, "device", *words, "--folder", self.folder / "state"]
 
     def store(self, pictures: Sequence[AnnotatedPicture], labels: Sequence[str]) -> None:
-        """Write pictures and their boxes in COCO's layout."""
+        """Write images and their boxes in COCO's layout."""
         self.pictures.mkdir(parents=True)
         images, boxes = [], list[dict[str, object]]()
         for picture in pictures:
@@ -84,7 +84,7 @@ def round_printer(progress: Callable[[str], None]) -> Callable[[RoundDocument], 
 def train_on_devices(
     collection: PictureCollection, model: str, seed: int, folder: Path, progress: Callable[[str], None]
 ) -> Path:
-    """Give each client's training pictures to a device, federate with masks and default settings, and return the model's folder."""
+    """Give each client's training images to a device, federate with masks and default settings, and return the model's folder."""
     with ExitStack() as running:
         running.callback(edgetrain.down, folder / "cloud")
         operator = edgetrain.up(folder / "cloud", stacks=["EdgetrainEdge"], progress=Notes(progress))

@@ -1,8 +1,8 @@
 """Measure the detector on real photographs, centrally and federated: `python -m benchmarks.photographs FOLDER`.
 
 FOLDER is a data set in COCO's, Pascal VOC's or YOLO's layout, or has such sets as its subfolders. Every training uses the model that
-the pictures choose, with its default settings. Its `model.tflite` is scored by pycocotools on all boxes of the set's test split, and of its
-validation split if it has one, in the pixels of the original pictures.
+the images choose, with its default settings. Its `model.tflite` is scored by pycocotools on all boxes of the set's test split, and of its
+validation split if it has one, in the pixels of the original images.
 """
 
 import argparse
@@ -49,7 +49,7 @@ from training_jobs.local import train_locally
 
 TASK: Final = get_task("detection")
 CAMERAS: Final = 10
-#: Pixels of the pictures by whose features the cameras are formed.
+#: Pixels of the images by whose features the cameras are formed.
 LOOKED_AT: Final = 160
 READERS: Final[Mapping[Any, Callable[[Path], PictureCollection]]] = {
     COCO_FORMAT: CocoFolder,
@@ -90,7 +90,7 @@ class Trained:
 
 
 class Cameras(PictureCollection):
-    """A collection whose training pictures belong to unequal cameras: clusters of pictures that look alike."""
+    """A collection whose training images belong to unequal cameras: clusters of images that look alike."""
 
     kind = "cameras"
 
@@ -132,7 +132,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     )
     parser.add_argument("--seeds", type=int, default=3, help="trainings of each way, whose scores are averaged (3)")
     parser.add_argument("--ways", nargs="+", choices=WAYS, default=WAYS, help="(all; tuned takes most of the time)")
-    parser.add_argument("--model", choices=(PRETRAINED, LARGE), help="(the one that the pictures choose)")
+    parser.add_argument("--model", choices=(PRETRAINED, LARGE), help="(the one that the images choose)")
     parser.add_argument("--out", type=Path, help="a folder that keeps the models, as SET/WAY-SEED")
     parser.add_argument(
         "--reuse", action="store_true", help="score the models that --out has, and train only the others"
@@ -145,7 +145,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         parser.error("--reuse needs the --out of an earlier call")
     sets, refusals = find_sets(options.folder)
     if not sets:
-        missing = f"neither {options.folder} nor a folder in it has pictures with boxes and a test split"
+        missing = f"neither {options.folder} nor a folder in it has images with boxes and a test split"
         parser.error("\n".join([missing, *refusals]))
     if unknown := set(options.sets or ()) - sets.keys():
         parser.error("\n".join([f"--sets has {min(unknown)}: expected some of {', '.join(sets)}", *refusals]))

@@ -1,7 +1,7 @@
-"""Measure the pretrained detectors on COCO's pictures: `python -m benchmarks.pretrained FOLDER`.
+"""Measure the pretrained detectors on COCO's images: `python -m benchmarks.pretrained FOLDER`.
 
 FOLDER has COCO's layout: `annotations/instances_val2017.json` and `val2017/`. AP is pycocotools', over all classes that occur in the
-pictures. Each detector runs in a process of its own with one thread, as in one of the endpoint's workers.
+images. Each detector runs in a process of its own with one thread, as in one of the endpoint's workers.
 """
 
 import argparse
@@ -47,13 +47,13 @@ class Figures:
     classes: int
     ap: float
     ap50: float
-    #: Processor seconds for one picture, from its file to its boxes.
+    #: Processor seconds for one image, from its file to its boxes.
     seconds: float
     peak_megabytes: float
 
 
 def measure(model: Path, folder: Path, split: str) -> Figures:
-    """Run the detector in the folder `model` on a split of the pictures."""
+    """Run the detector in the folder `model` on a split of the images."""
     detector = Detector(model)
     with contextlib.redirect_stdout(io.StringIO()):
         truth = COCO(folder / "annotations" / f"instances_{split}.json")
@@ -78,7 +78,7 @@ def measure(model: Path, folder: Path, split: str) -> Figures:
 
 def main() -> None:
     parser = argparse.ArgumentParser("python -m benchmarks.pretrained", description=__doc__)
-    parser.add_argument("folder", type=Path, metavar="FOLDER", help="COCO's pictures and annotations.")
+    parser.add_argument("folder", type=Path, metavar="FOLDER", help="COCO's images and annotations.")
     parser.add_argument("--split", default="val2017", help="The split to measure on (default: %(default)s).")
     add_write_option(parser, "docs/predictions.md")
     options = parser.parse_args()

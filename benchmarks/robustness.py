@@ -9,7 +9,7 @@ and so on), send random numbers, or send their update reversed and ten times as 
 
 Time: processor time of one aggregating function, from the updates in memory to the mean or the rule's result.
 
-The output is a Markdown table; `--out` gets the measurements and a picture.
+The output is a Markdown table; `--out` gets the measurements and an image.
 """
 
 import argparse
@@ -156,7 +156,7 @@ def measure_costs(rules: list[str]) -> Iterator[Cost]:
 
 
 def main() -> None:
-    """Measure, or read earlier measurements; then write the tables and the picture."""
+    """Measure, or read earlier measurements; then write the tables and the image."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seeds", type=int, default=3, help="one process for each")
     parser.add_argument("--rules", nargs="+", choices=list(RULES), default=list(RULES))

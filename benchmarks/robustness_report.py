@@ -1,4 +1,4 @@
-"""Tables and picture of `benchmarks.robustness`."""
+"""Tables and image of `benchmarks.robustness`."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -119,7 +119,7 @@ class ObjectNotFound(PermanentError):
 
 
 class PictureInvalid(PermanentError):
-    """A picture is not accepted: it is neither a JPEG nor a PNG image, is damaged, or is too large.
+    """An image is not accepted: it is neither a JPEG nor a PNG image, is damaged, or is too large.
 
     `code` says which, for callers: picture_empty, picture_too_large (bytes), picture_type (neither JPEG nor PNG), picture_dimensions
     (pixels) or picture_damaged (cannot be decoded).
@@ -266,7 +266,7 @@ class RequestRefused(PermanentError):
 
 
 class ObjectsInvalid(RequestRefused):
-    """The corrected boxes do not fit the picture. `code` is objects_invalid, class_invalid or box_invalid."""
+    """The corrected boxes do not fit the image. `code` is objects_invalid, class_invalid or box_invalid."""
 
 
 class ServiceBusy(TransientError):

@@ -100,17 +100,17 @@ def own_model(client: str, run_id: str) -> str:
     return f"{client_states(client, run_id)}own/{WEIGHTS_FILE}"
 
 
-#: The camera name of pictures from feedback, in the COCO file that is used for training.
+#: The camera name of images from feedback, in the COCO file that is used for training.
 FEEDBACK_CAMERA: Final = "feedback"
 
 
 def pictures_prefix(task: str) -> str:
-    """Return the prefix of a detector's pictures. Their keys are content hashes, so data sets share them."""
+    """Return the prefix of a detector's images. Their keys are content hashes, so data sets share them."""
     return f"datasets/{task}/pictures/"
 
 
 def picture_name(sha256: str, extension: str) -> str:
-    """Return the name of a picture in a data set's COCO file."""
+    """Return the name of an image in a data set's COCO file."""
     return f"{sha256}.{extension}"
 
 
@@ -124,21 +124,21 @@ def channel_manifest(task: str, dataset_id: str, part: str) -> str:
     return f"datasets/{task}/{dataset_id}/{part}.manifest"
 
 
-#: Pictures sent for detection; S3 deletes them after a day.
+#: Images sent for detection; S3 deletes them after a day.
 INCOMING_PREFIX: Final = "incoming/"
 
 
 def incoming_picture(picture_id: str, extension: str) -> str:
-    """Return the key of a picture as it was sent. The service chooses the id: no part of the key comes from the sender."""
+    """Return the key of an image as it was sent. The service chooses the id: no part of the key comes from the sender."""
     return f"{INCOMING_PREFIX}{picture_id}.{extension}"
 
 
-#: Pictures that people and devices send as feedback. Only the owner deletes them.
+#: Images that people and devices send as feedback. Only the owner deletes them.
 FEEDBACK_PREFIX: Final = "feedback/"
 
 
 def feedback_picture(task: str, feedback_id: str, extension: str) -> str:
-    """Return the key of the picture of one piece of feedback."""
+    """Return the key of the image of one piece of feedback."""
     return f"{FEEDBACK_PREFIX}{task}/{feedback_id}.{extension}"
 
 
@@ -164,7 +164,7 @@ STATE_DICT_FILE: Final = "state_dict.safetensors"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
 ONNX_FILE: Final = "model.onnx"
 ONNX_SPEC_FILE: Final = "onnx.json"
-GOLDEN_FILE: Final = "golden.jpg"  # the picture of a detector's self-test
+GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test
 
 
 #: All training programs; each task has a pointer to its current build.

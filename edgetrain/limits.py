@@ -60,7 +60,7 @@ PART_BYTES: Final = 16 * MIB
 KEPT_FEATURES_BYTES: Final = 64 * MIB
 STORED_FEATURES_BYTES: Final = 2048 * MIB
 JOB_FEATURES_BYTES: Final = 16 * 1024 * MIB  # on disk, for the training examples of a training job
-# A training job's pictures together with their fixed views, whose features it caches (training_jobs.batches).
+# A training job's images together with their fixed views, whose features it caches (training_jobs.batches).
 FIXED_VIEWS_BYTES: Final = 1024 * MIB
 
 # A function cannot load a training program with less memory.
@@ -72,11 +72,11 @@ OVERLAPPED_UPDATE_BYTES: Final = 32 * MIB
 #: An aggregator keeps its updates in memory if together they have at most this size.
 CACHED_UPDATES_BYTES: Final = 24 * MIB
 
-# A detector's data: objects in one picture, and the scaled pictures of one client and of the test and the validation set.
+# A detector's data: objects in one image, and the scaled images of one client and of the test and the validation set.
 PICTURE_OBJECTS: Final = 256
 CLIENT_PICTURES_BYTES: Final = 600 * MIB
 MEASURED_PICTURES_BYTES: Final = 300 * MIB
-#: The fraction of training pictures that are set aside for validation, for a detector of photographs.
+#: The fraction of training images that are set aside for validation, for a detector of photographs.
 VALIDATION_SHARE: Final = 0.1
 #: The fewest epochs of a central training whose default follows from the number of examples.
 LEAST_EPOCHS: Final = 4
@@ -93,22 +93,22 @@ SAGEMAKER_REALTIME_PAYLOAD_BYTES: Final = 25 * MIB
 SAGEMAKER_MODEL_SECONDS: Final = 60
 SAGEMAKER_TRAINING_SECONDS: Final = 28 * 86_400  # the longest a training job may run
 
-# The JSON body of a request without a picture. Parsing a million unknown fields would take more memory than a function has.
+# The JSON body of a request without an image. Parsing a million unknown fields would take more memory than a function has.
 MESSAGE_BYTES: Final = 64 * KIB
 
-# A picture sent for detection. As base64 it must fit into Lambda's payload.
+# An image sent for detection. As base64 it must fit into Lambda's payload.
 PICTURE_BYTES: Final = 4_500_000
 PICTURE_SIDE: Final = 4_096  # pixels
 PICTURE_SCANS: Final = 50  # of a progressive JPEG: each costs a pass over all pixels, and usual files have ten
 PICTURE_PARTS: Final = 5_000  # segments of a JPEG's header, chunks of a PNG: usual files have a few hundred at most
-# A picture that its owner imports is scaled down if it is larger than `PICTURE_SIDE`.
+# An image that its owner imports is scaled down if it is larger than `PICTURE_SIDE`.
 PHOTOGRAPH_BYTES: Final = 250_000_000
 PHOTOGRAPH_SIDE: Final = 65_500  # pixels: a JPEG cannot have more
 PHOTOGRAPH_PIXELS: Final = 300_000_000
-DETECTION_SIDE: Final = 1_024  # pixels: pictures are scaled down to this before the endpoint receives them
+DETECTION_SIDE: Final = 1_024  # pixels: images are scaled down to this before the endpoint receives them
 DETECTION_SECONDS: Final = 25  # after that the caller is asked to retry
 MAX_DETECTIONS: Final = 100
-MAX_INSTANCES: Final = 16  # pictures that the endpoint takes in one batch
+MAX_INSTANCES: Final = 16  # images that the endpoint takes in one batch
 PREDICTION_BYTES: Final = 4_000_000  # of a request for predictions and of its reply; fits a serverless endpoint
 PREDICTION_ROWS: Final = 10_000
 POINTER_SECONDS: Final = 1  # for which a container uses its copy of `served.json`
@@ -155,9 +155,9 @@ DEFAULT_CHANGES_PAGE: Final = 25
 REFUSED_CHANGE_DAYS: Final = 90
 NAMES_AT_ONCE: Final = 500  # devices of earlier versions that one request adds to the index of names
 
-# Feedback: pictures with corrected boxes.
-FEEDBACK_OBJECTS: Final = 200  # per picture
-FEEDBACK_RATE: Final = 10  # each request adds a picture that stays
+# Feedback: images with corrected boxes.
+FEEDBACK_OBJECTS: Final = 200  # per image
+FEEDBACK_RATE: Final = 10  # each request adds an image that stays
 FEEDBACK_BURST: Final = 20
 FEEDBACK_PAGE: Final = 100
 DEFAULT_FEEDBACK_PAGE: Final = 20
@@ -191,15 +191,15 @@ DEVICE_JITTER: Final = 0.25  # random part of a pause, so that devices that star
 DEVICE_REPORT_SECONDS: Final = 600  # without news; news is reported at once
 DEVICE_AWAY_SECONDS: Final = 900  # the longest pause between retries while the API does not answer
 DEVICE_ERRORS_IN_ROW: Final = 3  # after this many the device returns to the previous version
-DEVICE_TRIAL_PICTURES: Final = 5  # a new version is accepted after this many pictures without an error
+DEVICE_TRIAL_PICTURES: Final = 5  # a new version is accepted after this many images without an error
 DEVICE_TRIAL_STARTS: Final = 5  # how often the program may restart before that
-DEVICE_DOUBT_SECONDS: Final = 60  # between two uploads of doubtful pictures
+DEVICE_DOUBT_SECONDS: Final = 60  # between two uploads of doubtful images
 DEVICE_KEEP_MEGABYTES: Final = 500  # of the folder of --keep, by default
 DEVICE_KEEP_FREE_MEGABYTES: Final = 200  # that --keep leaves free on its disk
 DEVICE_KEEP_SECONDS: Final = 10  # between two kept frames of a live camera
 DEVICE_KEEP_LOOK_SECONDS: Final = 1  # between two doubtful frames that are compared with the kept ones
-DEVICE_KEEP_SCENES: Final = 2_000  # kept pictures that are remembered, so that their scenes are not kept again
-DEVICE_LEAST_FPS: Final = 0.00001  # of a camera: about one picture a day
+DEVICE_KEEP_SCENES: Final = 2_000  # kept images that are remembered, so that their scenes are not kept again
+DEVICE_LEAST_FPS: Final = 0.00001  # of a camera: about one image a day
 DEVICE_QUEUE_PICTURES: Final = 1_000
 DEVICE_QUEUE_BYTES: Final = 200 * MIB
 

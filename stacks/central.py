@@ -68,7 +68,7 @@ SERVED: Final = "models/*/served.json"
 STATES: Final[dict[str, StateSpec]] = {
     "StartTraining": StateSpec(
         access=Access(
-            # Accepted feedback is added to the data: its pictures, and a new COCO file and index.
+            # Accepted feedback is added to the data: its images, and a new COCO file and index.
             data=Objects(
                 reads=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, PICTURES, FEEDBACK),
                 writes=(DATA_POINTER, DATA_INDEX, ANNOTATIONS, MANIFESTS, PICTURES),
@@ -111,7 +111,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "FailTraining": StateSpec(access=Access(runs=Objects(reads=(TRAINING, OUTCOME), writes=(OUTCOME,)))),
     "WriteTrainingReport": StateSpec(
         access=Access(
-            # Some validation or test pictures are read by ranges, with the version in the request.
+            # Some validation or test images are read by ranges, with the version in the request.
             data=Objects(reads=(DATA_INDEX, *HELD_OUT), reads_versions=HELD_OUT),
             models=Objects(reads=VERSION_FILES),
             runs=Objects(reads=(TRAINING, SCORED, OUTCOME, REPORT), writes=(REPORT,)),

@@ -1,1 +1,1 @@
-"""Programs for contributors, which write generated pages, pictures, weights and test vectors."""
+"""Programs for contributors, which write generated pages, images, weights and test vectors."""

@@ -1,7 +1,7 @@
-"""A small data set from a real photograph, for tests and for the manual's picture: `python -m tools.coins MODEL_FOLDER`.
+"""A small data set from a real photograph, for tests and for the manual's image: `python -m tools.coins MODEL_FOLDER`.
 
 The photograph is scikit-image's `coins` (Brooklyn Museum Collection, no known copyright restrictions). Its boxes come from a
-segmentation. Training pictures show its upper two rows of coins, test pictures the lower two, so that no coin is in both.
+segmentation. Training images show its upper two rows of coins, test images the lower two, so that no coin is in both.
 """
 
 import sys
@@ -15,9 +15,9 @@ from PIL import Image, ImageDraw
 
 from edgetrain.runtime.detector import Detector
 
-#: Split -> the rows of pixels that its pictures show.
+#: Split -> the rows of pixels that its images show.
 BANDS: Final = {"train": (0, 158), "test": (158, 303)}
-#: A coin gets a box if this fraction of its box is in the picture.
+#: A coin gets a box if this fraction of its box is in the image.
 VISIBLE: Final = 0.3
 PICTURE: Final = Path(__file__).parents[1] / "docs" / "images" / "coins.jpg"
 
@@ -64,7 +64,7 @@ def _coins() -> npt.NDArray[np.int64]:
 
 
 def main() -> None:
-    """Draw what the detector in a folder finds in three test pictures."""
+    """Draw what the detector in a folder finds in three test images."""
     detector, sheet = Detector(Path(sys.argv[1])), Image.new("RGB", (3 * 324 - 4, 240), "white")
     for number, (picture, _) in enumerate(sections("test", 3)):
         pen = ImageDraw.Draw(picture)

@@ -16,7 +16,7 @@ COLUMNS, ROWS, ENLARGED, MARGIN, LINE = 20, 4, 2, 16, 26
 
 
 def sheet() -> Image.Image:
-    """Return a picture with the name, the number of samples and the first samples of three writers."""
+    """Return an image with the name, the number of samples and the first samples of three writers."""
     source = GeneratedWriters(Femnist(), max(WRITERS) + 1, 0, HoldOut())
     block = ROWS * SIDE * ENLARGED + LINE + MARGIN
     size = (COLUMNS * SIDE * ENLARGED + 2 * MARGIN, len(WRITERS) * block + MARGIN)

@@ -1,7 +1,7 @@
 """Golden vectors: expected results of the web app's code (`python -m tools.golden web/tests/golden` writes them).
 
 Each file is {"cases": [{inputs, "expected": result}]}. Numbers are accurate to about 1e-9, a model's own results to about 1e-3, because
-CPUs add differently. Resized pictures and files are exact. (`tools.golden_training` has the vectors for clients.)
+CPUs add differently. Resized images and files are exact. (`tools.golden_training` has the vectors for clients.)
 """
 
 import base64
@@ -57,7 +57,7 @@ ONE_MAP = SsdAnchors(strides=(32,), min_scale=0.2, max_scale=0.6, aspect_ratios=
 
 
 def golden_vectors(folder: Path) -> dict[str, list[dict[str, Any]]]:
-    """Return file name without extension -> its cases. `folder` has the pictures as PNG files, and a training program."""
+    """Return file name without extension -> its cases. `folder` has the images as PNG files, and a training program."""
     return {
         "anchors": _anchors(),
         "boxes": _boxes(),
@@ -108,7 +108,7 @@ def _anchors() -> list[dict[str, Any]]:
 
 
 def _raw() -> tuple[Any, Any]:
-    """Return encodings and logits for SMALL, in float32: ordinary ones, one that would overflow and one outside the picture."""
+    """Return encodings and logits for SMALL, in float32: ordinary ones, one that would overflow and one outside the image."""
     draws = np.random.default_rng(SEED)
     encodings = draws.normal(0, 3, (15, 4)).astype(np.float32)
     logits = draws.normal(0, 2, (15, 3)).astype(np.float32)

@@ -28,7 +28,7 @@ from edgetrain.tasks.compiler.building import build_program
 
 SEED: Final = 21
 PROGRAM: Final = "digits"
-#: Folder for a model with batch normalisation and dropout, on the same pictures (`normalised`).
+#: Folder for a model with batch normalisation and dropout, on the same images (`normalised`).
 NORMALISED: Final = "normalised"
 #: Folder for a model whose first layers are frozen.
 FINE_TUNED: Final = "fine_tuned"

@@ -13,7 +13,7 @@ import tensorflow as tf
 from edgetrain import limits
 from edgetrain.detection.views import GENTLE, Views
 
-#: If features are computed once, a picture has this many fixed views, itself included, as far as all of them are at most MOST_VIEWED.
+#: If features are computed once, an image has this many fixed views, itself included, as far as all of them are at most MOST_VIEWED.
 VIEWS: Final = 3
 MOST_VIEWED: Final = 3_000
 
@@ -68,7 +68,7 @@ def _untuned(batches: Any) -> Any:
 
 
 def with_views(pictures: Array, objects: Array, seed: int) -> tuple[Array, Array]:
-    """Return the pictures and their objects, followed by gently changed copies of all of them, if there are few."""
+    """Return the images and their objects, followed by gently changed copies of all of them, if there are few."""
     copies = min(VIEWS, MOST_VIEWED // len(pictures), limits.FIXED_VIEWS_BYTES // pictures.nbytes) - 1
     if copies < 1:
         return pictures, objects

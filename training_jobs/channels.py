@@ -1,4 +1,4 @@
-"""Read a channel: examples as safetensors, in any number of files, or pictures with a COCO file."""
+"""Read a channel: examples as safetensors, in any number of files, or images with a COCO file."""
 
 import json
 import sys
@@ -28,9 +28,9 @@ from training_jobs.folders import BASE, TASK, JobFolders
 Array = npt.NDArray[Any]
 #: Input modes in which a channel's objects are files; `Pipe` provides a stream.
 FILE_MODES = ("File", "FastFile")
-#: The folder to which an import writes pictures (`edgetrain.keys.pictures_prefix`). Otherwise they are next to the COCO file.
+#: The folder to which an import writes images (`edgetrain.keys.pictures_prefix`). Otherwise they are next to the COCO file.
 PICTURES = "pictures"
-#: So that the pictures of a large client are not in memory twice.
+#: So that the images of a large client are not in memory twice.
 DECODED_AT_ONCE = 64
 
 
@@ -73,7 +73,7 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
 
 
 def with_room(channel: Channel, most: int) -> Channel:
-    """Return a detector's examples with room for `most` objects in each picture."""
+    """Return a detector's examples with room for `most` objects in each image."""
     y = np.pad(channel.y, ((0, 0), (0, most - channel.y.shape[1]), (0, 0)))
     y[:, channel.y.shape[1] :, 0] = -1
     return replace(channel, y=y)
@@ -123,7 +123,7 @@ def _check_mode(config: Path, name: str) -> None:
 
 
 def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
-    """Return every picture in the network's format."""
+    """Return every image in the network's format."""
     if len(annotated) > 1:
         raise TrainingJobInvalid(f"{folder} holds {len(annotated)} files instances*.json: expected one")
     beside = folder / PICTURES

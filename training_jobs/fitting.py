@@ -29,7 +29,7 @@ from training_jobs.time_limit import TimeIsUp, TimeLimit
 
 #: Measured parts of the data: prefixes of their metrics' names.
 VALIDATION, TEST = "validation", "test"
-#: Fraction of corrected examples in an epoch: people correct few pictures, and the model is wrong in these.
+#: Fraction of corrected examples in an epoch: people correct few images, and the model is wrong in these.
 CORRECTED_SHARE: Final = 0.25
 
 Array = npt.NDArray[Any]

@@ -27,7 +27,7 @@ from training_jobs.hyperparameters import Hyperparameters
 WARM_UP_STEPS: Final = 100
 #: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
 LOSSES_AT_ONCE: Final = 128
-#: The last epochs have no mosaics, so that training ends on pictures like those that the model will see: one in this many.
+#: The last epochs have no mosaics, so that training ends on images like those that the model will see: one in this many.
 PLAIN_EPOCHS: Final = 10
 
 Array = npt.NDArray[Any]
@@ -96,7 +96,7 @@ class Learner:
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()
         self._weights = self.weights_of(y, sample_weight)
-        # One picture is enough work for a call, and fills a batch of any size without a remainder.
+        # One image is enough work for a call, and fills a batch of any size without a remainder.
         called = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
         front: Any = None if halves is None else _interpreters(halves.front, called)
         self._trained, self._measured = Features(front, called, limits.JOB_FEATURES_BYTES), Features(front, called)
@@ -142,7 +142,7 @@ class Learner:
         return computed(len(order), lambda at: (seen(order[at]), *(each[order[at]] for each in (labels, *weights))))
 
     def _new_views(self, order: Array, epoch: int) -> Callable[[int], tuple[Array, Array]]:
-        """Return a function that computes a batch of `order` from new views. Mosaics never show a validation picture."""
+        """Return a function that computes a batch of `order` from new views. Mosaics never show a validation image."""
         wanted = self._wanted
         has_mosaics = wanted.views and epoch < wanted.epochs - wanted.epochs // PLAIN_EPOCHS
         strength, partners = STRONG if wanted.views else GENTLE, self._rows if has_mosaics else ()

@@ -51,7 +51,7 @@ def _own_parts(task: Task) -> list[ClientPart]:
 
 
 class _Channel:
-    """The folder of a channel: a safetensors file for each part, or the parts' pictures with one COCO file."""
+    """The folder of a channel: a safetensors file for each part, or the parts' images with one COCO file."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

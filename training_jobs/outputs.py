@@ -20,7 +20,7 @@ from edgetrain.tasks.silence import quiet
 from training_jobs.fitting import Fitted
 from training_jobs.folders import JobFolders
 
-#: Pictures that are tried for a detector's self-test.
+#: Images that are tried for a detector's self-test.
 LOOKED_AT: Final = 50
 Array = npt.NDArray[Any]
 KERAS_FILE: Final = "model.keras"
@@ -99,7 +99,7 @@ def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> Non
 
 
 def _golden(folder: Path, pictures: Array) -> GoldenTest | None:
-    """Return a test picture for devices, chosen from the first ones; None if the detector has no certain detection in any of them."""
+    """Return a test image for devices, chosen from the first ones; None if the detector has no certain detection in any of them."""
     for picture in pictures[:LOOKED_AT]:
         (folder / keys.GOLDEN_FILE).write_bytes(to_jpeg(Image.fromarray(picture)))
         try:

@@ -46,7 +46,7 @@ export default defineConfig({
   base: "./",
   build: {
     target: "es2022",
-    // No data: URLs: the page's content security policy allows them only for pictures.
+    // No data: URLs: the page's content security policy allows them only for images.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     rollupOptions: {

@@ -23,23 +23,23 @@ Share = Annotated[float, Field(ge=0, le=1)]
 
 
 class DetectionRequest(Contract):
-    """A picture in JSON."""
+    """An image in JSON."""
 
     name: str = Field(
         default="",
         max_length=limits.PICTURE_NAME_CHARACTERS,
-        description="Stored as metadata of the picture; not used as a path.",
+        description="Stored as metadata of the image; not used as a path.",
     )
     file: str = Field(description="The JPEG or PNG file: a data URL, or base64 (plain or URL-safe, padded or not).")
 
 
 class Prediction(Contract):
-    """The objects in one picture."""
+    """The objects in one image."""
 
     prediction: tuple[tuple[Annotated[int, Field(ge=0)], Share, Share, Share, Share, Share], ...] = Field(
         description=(
             "Rows [class, score, xmin, ymin, xmax, ymax], best first. The class is an index into the task's labels; the box is in "
-            "shares of the upright picture's width and height."
+            "shares of the upright image's width and height."
         )
     )
 
@@ -126,20 +126,18 @@ class _Correction(Contract):
 
 
 class FeedbackRequest(_Correction):
-    """A picture with its correct objects."""
+    """An image with its correct objects."""
 
-    picture: str | None = Field(
-        default=None, description="The X-Picture-Id of a response, while the picture is stored."
-    )
+    picture: str | None = Field(default=None, description="The X-Picture-Id of a response, while the image is stored.")
     file: str | None = Field(
         default=None, description="The file instead of `picture`, in the same form as for POST /detections."
     )
 
 
 class DeviceFeedbackRequest(_Correction):
-    """A picture that a device saw, with its objects."""
+    """An image that a device saw, with its objects."""
 
-    file: str = Field(description="The picture, in the same form as for POST /detections.")
+    file: str = Field(description="The image, in the same form as for POST /detections.")
 
 
 class FeedbackReceipt(Contract):
@@ -154,7 +152,7 @@ class FeedbackEntry(Contract):
     """Feedback in a list."""
 
     id: Identifier
-    width: int = Field(description="Width of the upright picture in pixels.")
+    width: int = Field(description="Width of the upright image in pixels.")
     height: int
     objects: tuple[ObjectRow, ...]
     model_version: int
@@ -173,12 +171,12 @@ class FeedbackList(Contract):
 
 
 class FeedbackShown(Contract):
-    """One piece of feedback, with its picture."""
+    """One piece of feedback, with its image."""
 
     feedback: FeedbackEntry
     labels: tuple[str, ...] = Field(description="Class names of the corrected version.")
     url: str = Field(
-        description="The picture, readable by a plain GET until `expires_at`, without a token. Do not log it."
+        description="The image, readable by a plain GET until `expires_at`, without a token. Do not log it."
     )
     expires_at: str = Field(description="UTC, ISO 8601.")
 

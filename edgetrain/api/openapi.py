@@ -31,7 +31,7 @@ SCOPES: Final = {scopes.written(scope): about for scope, about in scopes.SCOPES.
 TAGS: Final = {
     "predictions": "Answers of any served task (docs/predictions.md)",
     "detections": "Object detection",
-    "feedback": "Corrected pictures for training",
+    "feedback": "Corrected images for training",
     "models": "Published versions",
     "releases": "Which versions endpoints and devices run",
     "rounds": "For browsers that train in a federation's rounds (docs/devices.md#a-device-that-trains)",
@@ -100,7 +100,7 @@ def document(sign_in_url: str = SIGN_IN_URL) -> Json:
         "info": {
             "title": "Edgetrain",
             "version": __version__,
-            "summary": "Get predictions, detect objects in pictures, download published models, and take part in federated training.",
+            "summary": "Get predictions, detect objects in images, download published models, and take part in federated training.",
             "description": (
                 'Errors of the application are `{"error": {"code", "message"}}`; those of API Gateway are `{"message"}`. Get a '
                 "token with `edgetrain token NAME` (docs/api.md)."

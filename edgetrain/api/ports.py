@@ -48,21 +48,21 @@ class Endpoints(Protocol):
     def detect(
         self, task: str, picture: bytes, media_type: str, *, min_score: float | None, max_detections: int | None
     ) -> Found:
-        """Detect the objects in a JPEG or PNG picture; None selects the detector's default."""
+        """Detect the objects in a JPEG or PNG image; None selects the detector's default."""
         ...
 
     def predict(
         self, task: str, body: bytes, media_type: str, *, min_score: float | None, max_detections: int | None
     ) -> Predicted:
-        """Return the live version's answers to JSON, a CSV file or a picture."""
+        """Return the live version's answers to JSON, a CSV file or an image."""
         ...
 
 
 class PictureStore(Protocol):
-    """Stores pictures for one day."""
+    """Stores images for one day."""
 
     def keep(self, key: str, body: bytes, *, content_type: str, name: str) -> None:
-        """Store a picture with its sender's file name (ASCII, may be empty) as metadata."""
+        """Store an image with its sender's file name (ASCII, may be empty) as metadata."""
         ...
 
 

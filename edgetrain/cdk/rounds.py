@@ -257,7 +257,7 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
     ),
     "EvaluateModel": (
         "EvaluationData",
-        # A run's last detector is also measured on some training pictures.
+        # A run's last detector is also measured on some training images.
         Access(data=Objects(reads=(f"datasets/*/client-tests/{CLIENT}.safetensors", OWN_EXAMPLES, OWN_STATE))),
     ),
 }

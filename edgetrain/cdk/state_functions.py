@@ -57,7 +57,7 @@ def state_functions(
     def layers_of(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
         if spec.counts_privacy:
             return accounting
-        # Clients make views of pictures, and a live detector gets test pictures of another size.
+        # Clients make views of images, and a live detector gets test images of another size.
         return layers.with_another("runtime", "pictures") if spec.runs_models else layers.plain
 
     return {

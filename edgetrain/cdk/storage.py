@@ -19,7 +19,7 @@ EXPIRES: Final = "expires_at"
 ABANDONED_UPLOAD: Final = Duration.days(1)
 #: RunsBucket's rounds are read during a run, and afterwards only if somebody recomputes them.
 COLD_AFTER: Final = Duration.days(30)
-#: Lifetime of pictures that were sent for detection. Their senders can refer to them during this time.
+#: Lifetime of images that were sent for detection. Their senders can refer to them during this time.
 INCOMING_FOR: Final = Duration.days(1)
 #: Lifetime of training jobs' output. The resulting models are stored as versions.
 JOBS_FOR: Final = Duration.days(30)

@@ -27,20 +27,20 @@ class AcceptedFeedback(Protocol):
 def with_feedback(
     data: ObjectStore, bucket: str, feedback: AcceptedFeedback, index: DataIndex, least: int, training_id: str
 ) -> DataIndex | None:
-    """Add the feedback accepted since the data set was made, and make the result current. Return None if it is fewer than `least` pictures.
+    """Add the feedback accepted since the data set was made, and make the result current. Return None if it is fewer than `least` images.
 
     A second call for the same training returns the same data set.
 
     Only the training set grows: the test set stays the same, so that versions can be compared, and so does the data of a federation's
     clients.
-    Objects of unknown classes are left out. If a picture was accepted twice, the later decision counts.
+    Objects of unknown classes are left out. If an image was accepted twice, the later decision counts.
 
     Raises:
         InvalidRunInput: the task is not a detector.
     """
     if index.pictures is None:
         raise InvalidRunInput(
-            f"min_feedback is {least}: task {index.task!r} has no picture data, so it cannot use feedback"
+            f"min_feedback is {least}: task {index.task!r} has no image data, so it cannot use feedback"
         )
     document = json.loads(read_verified(data, index.pictures.train.key, index.pictures.train.sha256))
     known = {image.get("feedback") for image in document["images"]}
@@ -70,14 +70,14 @@ def with_feedback(
 
 
 def count_training(data: ObjectStore, index: DataIndex) -> int:
-    """Return the number of examples that a central training gets: the clients', and the pictures from feedback."""
+    """Return the number of examples that a central training gets: the clients', and the images from feedback."""
     if index.pictures is None or "feedback" not in index.source:
         return sum(client.num_examples for client in index.clients)
     return len(json.loads(read_verified(data, index.pictures.train.key, index.pictures.train.sha256))["images"])
 
 
 def _keep(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
-    """Store the picture with the data set's pictures unless it is there, and return its name, which is a content hash."""
+    """Store the image with the data set's images unless it is there, and return its name, which is a content hash."""
     name = keys.picture_name(feedback.sha256, feedback.picture_key.rsplit(".", 1)[-1])
     key = keys.pictures_prefix(task) + name
     if data.find(key) is None:
@@ -86,7 +86,7 @@ def _keep(data: ObjectStore, task: str, feedback: Feedback, body: bytes) -> str:
 
 
 def _extend(document: dict[str, Any], labels: tuple[str, ...], new: Mapping[str, Feedback]) -> None:
-    """Add COCO entries for the new pictures. If a picture exists already, its corrected objects replace the old ones."""
+    """Add COCO entries for the new images. If an image exists already, its corrected objects replace the old ones."""
     replaced = {image["id"] for image in document["images"] if image["file_name"] in new}
     images = [image for image in document["images"] if image["id"] not in replaced]
     annotations = [annotation for annotation in document["annotations"] if annotation["image_id"] not in replaced]

@@ -81,7 +81,7 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
 
 
 def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array) -> Quality:
-    """Return the exported detector's results on the test set, with those of the job on its training pictures."""
+    """Return the exported detector's results on the test set, with those of the job on its training images."""
     training = None if trained.quality is None else trained.quality.training
     return Quality(
         task=spec.task,

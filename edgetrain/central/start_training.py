@@ -114,10 +114,10 @@ class _OfProgram:
 
 
 def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> _OfProgram:
-    """Return what the program of these data determines. A task of the training image needs no program.
+    """Return what the program of these data determines. A task in the trainer's container image needs no program.
 
     Raises:
-        InvalidRunInput: the input names another model than that for which a detector's pictures were scaled, or has
+        InvalidRunInput: the input names another model than that for which a detector's images were scaled, or has
             views for another kind of task.
     """
     try:
@@ -129,7 +129,7 @@ def _of_program(stores: RoundStores, index: DataIndex, given: TrainingInput) -> 
         raise InvalidRunInput(f"views is true: expected false for task {given.task!r}, which is not a detector")
     if is_detector and given.model not in (None, spec.model):
         raise InvalidRunInput(
-            f"model is {given.model!r}: expected {spec.model!r}, for which the pictures were imported, or import them again with "
+            f"model is {given.model!r}: expected {spec.model!r}, for which the images were imported, or import them again with "
             f"`{import_command(given.task, index.source)} --model {given.model}`"
         )
     archive_key = find_job_archive(stores.models, program)
@@ -179,7 +179,7 @@ def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) ->
 
 
 def _channels(record: TrainingRecord, index: DataIndex, buckets: Mapping[str, str]) -> list[dict[str, Any]]:
-    """Return the job's input channels: the original pictures if there are any, otherwise the data of all clients together."""
+    """Return the job's input channels: the original images if there are any, otherwise the data of all clients together."""
     data = f"s3://{buckets['data']}"
     if index.pictures is not None:
         channel_keys = {"train": index.pictures.train_manifest.key, "test": index.pictures.test_manifest.key}
@@ -209,20 +209,20 @@ def _channels(record: TrainingRecord, index: DataIndex, buckets: Mapping[str, st
 
 
 def _check_instance(instance_type: str | None, platform: Platform) -> None:
-    """Refuse an instance type whose GPUs the deployed image cannot use."""
+    """Refuse an instance type whose GPUs the deployed container image cannot use."""
     try:
         needs_gpus = instance_type is not None and has_gpus(instance_type)
     except UsageError as error:
         raise InvalidRunInput(f"instance_type: {error}") from error
     if needs_gpus and not platform.trains_on_gpus:
         raise InvalidRunInput(
-            f"instance_type {instance_type} has GPUs, but the deployed image does not support them: expected an instance type such as "
-            f"{platform.instance_type}, or a deployment with -c training_instance_type={instance_type}"
+            f"instance_type {instance_type} has GPUs, but the deployed container image does not support them: expected an instance type "
+            f"such as {platform.instance_type}, or a deployment with -c training_instance_type={instance_type}"
         )
 
 
 def _check_base(stores: RoundStores, index: DataIndex, version: int, model: str | None) -> None:
-    """Refuse a base version that has no weights, or is not of the `model` for which a detector's pictures were imported."""
+    """Refuse a base version that has no weights, or is not of the `model` for which a detector's images were imported."""
     task = index.task
     if stores.models.find(keys.model_file(task, version, keys.WEIGHTS_FILE)) is None:
         raise ModelNotFound(

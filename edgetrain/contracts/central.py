@@ -84,11 +84,11 @@ class TrainingInput(Contract):
         le=10_000,
         description="Stop after this many epochs without a better validation loss. 0: train all epochs, and keep the last.",
     )
-    mirror: bool = Field(default=False, description="Also train on horizontally flipped pictures.")
+    mirror: bool = Field(default=False, description="Also train on horizontally flipped images.")
     views: bool | None = Field(
         default=None,
         exclude_if=lambda wanted: wanted is None,
-        description="For detectors: train on a new random view of each picture in each epoch (default: as the model says).",
+        description="For detectors: train on a new random view of each image in each epoch (default: as the model says).",
     )
     tune_backbone: bool = Field(
         default=False,
@@ -108,7 +108,7 @@ class TrainingInput(Contract):
     min_feedback: int | None = Field(
         default=None,
         ge=1,
-        description="Also train on accepted feedback; do nothing if fewer pictures than this are new.",
+        description="Also train on accepted feedback; do nothing if fewer images than this are new.",
     )
     margin: float = Field(
         default=0.01, ge=0, le=1, description="How much worse than the live version the new one may be to replace it."
@@ -146,7 +146,7 @@ class TrainingRecord(Contract):
     code_version: str
     defaults: TrainingDefaults | None = Field(default=None, exclude_if=lambda defaults: defaults is None)
     archive_key: str | None = Field(default=None, exclude_if=lambda key: key is None)
-    #: The model for which a detector's pictures were imported.
+    #: The model for which a detector's images were imported.
     model: str | None = Field(default=None, exclude_if=lambda model: model is None)
 
 
@@ -175,7 +175,7 @@ class ScoredModel(Contract):
     why: str
     #: The metrics of each epoch, as the job printed them.
     history: tuple[dict[str, float], ...] = ()
-    #: A detector's worst pictures; earlier releases kept the first ones of the test set.
+    #: A detector's worst images; earlier releases kept the first ones of the test set.
     pictures: tuple[SeenPicture, ...] = ()
     pictures_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
     quality: Quality | None = optional()

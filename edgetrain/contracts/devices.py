@@ -44,7 +44,7 @@ class DeviceRow(Contract):
     enrolled_at: str
     revoked_at: str | None = None
     is_site: bool = Field(default=False, exclude_if=lambda is_site: not is_site)
-    #: Since then an operator has kept it from training and from sending pictures.
+    #: Since then an operator has kept it from training and from sending images.
     suspended_at: str | None = optional()
 
 
@@ -134,10 +134,10 @@ class DeviceReport(Contract):
     task: Identifier
     version: Version | None = Field(description="The version that it runs; null if it has none yet.")
     failure: VersionFailure | None = None
-    pictures: int = Field(ge=0, description="Number of answered pictures, rows or arrays.")
+    pictures: int = Field(ge=0, description="Number of answered images, rows or arrays.")
     errors: int = Field(ge=0, description="Number of inputs on which the model failed.")
-    queued: int = Field(ge=0, description="Number of pictures that are waiting to be sent.")
-    dropped: int = Field(ge=0, description="Number of pictures that were not sent, because the queue was full.")
+    queued: int = Field(ge=0, description="Number of images that are waiting to be sent.")
+    dropped: int = Field(ge=0, description="Number of images that were not sent, because the queue was full.")
     software: str = Field(max_length=limits.SOFTWARE_CHARACTERS, description="Version of the device's program.")
 
 

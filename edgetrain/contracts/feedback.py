@@ -1,4 +1,4 @@
-"""Feedback on a picture from people and devices: the objects that should have been detected."""
+"""Feedback on an image from people and devices: the objects that should have been detected."""
 
 from typing import Annotated, Final, Literal, Self
 
@@ -8,7 +8,7 @@ from edgetrain import limits
 from edgetrain.contracts.base import Contract, Identifier, Sha256
 
 Share = Annotated[float, Field(ge=0, le=1)]
-#: [class, xmin, ymin, xmax, ymax]: an index into the labels, and fractions of the upright picture's width and height.
+#: [class, xmin, ymin, xmax, ymax]: an index into the labels, and fractions of the upright image's width and height.
 ObjectRow = tuple[Annotated[int, Field(ge=0)], Share, Share, Share, Share]
 #: The user pool's group of people who review feedback.
 REVIEWERS: Final = "reviewers"
@@ -17,16 +17,16 @@ FeedbackStatus = Literal["PENDING", Decision]
 
 
 class Feedback(Contract):
-    """The state table's row of one picture with its corrected boxes. It is used for training once it is ACCEPTED.
+    """The state table's row of one image with its corrected boxes. It is used for training once it is ACCEPTED.
 
-    If `objects` is empty, the picture shows no object with a label. `width` and `height` are those of the upright picture, in pixels.
+    If `objects` is empty, the image shows no object with a label. `width` and `height` are those of the upright image, in pixels.
     `labels` are all labels of the version that was shown, so that classes can be read (and corrected) without that version.
     """
 
     id: Identifier
     task: Identifier
     picture_key: str
-    sha256: Sha256 = Field(description="SHA-256 of the picture.")
+    sha256: Sha256 = Field(description="SHA-256 of the image.")
     width: int = Field(ge=1, le=limits.PICTURE_SIDE)
     height: int = Field(ge=1, le=limits.PICTURE_SIDE)
     objects: tuple[ObjectRow, ...] = Field(max_length=limits.FEEDBACK_OBJECTS)

@@ -7,7 +7,7 @@ from pydantic import Field
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
 from edgetrain.contracts.tasks import Kind
 
-#: The key of `preprocessing` that is set if examples have the shape of pictures, but were arrays: their pixels' scale is unknown.
+#: The key of `preprocessing` that is set if examples have the shape of images, but were arrays: their pixels' scale is unknown.
 FROM_ARRAYS: Final = "from_arrays"
 
 Takes = Literal["rows", "pictures", "arrays"]
@@ -58,7 +58,7 @@ class OnnxSpec(Contract):
 
 
 class FoundObject(Contract):
-    """An object in a picture."""
+    """An object in an image."""
 
     label: str
     score: float

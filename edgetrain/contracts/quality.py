@@ -11,7 +11,7 @@ from edgetrain.contracts.base import Contract, Document, optional
 QUALITY: Final = "quality"
 #: Where a score threshold comes from.
 ChosenOn = Literal["validation", "test", "base", "nothing"]
-#: Why a model was not measured on its training pictures.
+#: Why a model was not measured on its training images.
 Unmeasured = Literal["remote", "private", "earlier"]
 
 
@@ -39,7 +39,7 @@ class BoxCounts(Contract):
 
 
 class Findings(BoxCounts):
-    """A detector's results on some pictures."""
+    """A detector's results on some images."""
 
     pictures: int = Field(ge=0)
     ap50: float
@@ -56,13 +56,13 @@ class Quality(Contract):
     model: str
     min_score: float = Field(description="The score threshold.")
     chosen_on: ChosenOn = Field(
-        description="The pictures on which the threshold was chosen; `base`: it is the base version's; `nothing`: it is the default."
+        description="The images on which the threshold was chosen; `base`: it is the base version's; `nothing`: it is the default."
     )
     test: Findings
     tested_by: Literal["cloud", "devices", "sites"] = "cloud"
-    training: Findings | None = optional("The results on a sample of the training pictures, as they are.")
+    training: Findings | None = optional("The results on a sample of the training images, as they are.")
     unmeasured: Unmeasured | None = optional(
-        "Why there is no `training`: the pictures are on devices or at sites, the run is private, or an earlier release has trained it."
+        "Why there is no `training`: the images are on devices or at sites, the run is private, or an earlier release has trained it."
     )
 
 
@@ -73,7 +73,7 @@ def lineage_of(quality: Quality | None) -> dict[str, Any]:
 
 
 class SeenPicture(Contract):
-    """A picture with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax]. True objects have the score 1.
+    """An image with its true and its detected objects: rows [class, score, xmin, ymin, xmax, ymax]. True objects have the score 1.
 
     `missed` objects and `wrong` boxes were not counted by earlier releases.
     """
@@ -85,12 +85,12 @@ class SeenPicture(Contract):
     wrong: int | None = optional()
 
 
-#: The sample of a data set that has the pictures of a report.
+#: The sample of a data set that has the images of a report.
 ShownPart = Literal["validation", "test"]
 
 
 class RunQuality(Contract):
-    """`quality.json`: the results of a run's last detector, and its worst pictures, if the run may show any."""
+    """`quality.json`: the results of a run's last detector, and its worst images, if the run may show any."""
 
     quality: Quality
     pictures: tuple[SeenPicture, ...] = ()
@@ -101,8 +101,8 @@ class Verdict(Document):
     """How good a detector is, in words (docs/central.md#how-good-a-version-is)."""
 
     is_poor: bool
-    summary: str = Field(description="What its threshold gives, and on which pictures.")
-    training: str = Field(description="Whether it fails on its training pictures, or why that is unknown.")
+    summary: str = Field(description="What its threshold gives, and on which images.")
+    training: str = Field(description="Whether it fails on its training images, or why that is unknown.")
     advice: str | None = Field(description="What to try; null unless it is poor.")
     warning: str | None = Field(description="Shown whenever the version goes live; null unless it is poor.")
     quality: Quality | None = Field(description="The counts; null if the version has only metrics.")

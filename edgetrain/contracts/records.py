@@ -380,7 +380,7 @@ class EvaluatedRound(Contract):
     """`evaluated.json`: the closed round with its metrics on the test set, and on clients' own test data.
 
     `cost` is set if the run has a budget, and `statistics` if clients keep theirs: those of the test set, with which the
-    model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds, chosen on the validation pictures
+    model was measured and is published. `min_score` and `doubt_score` are a detector's thresholds, chosen on the validation images
     if the round may be the run's last.
     """
 
@@ -436,7 +436,7 @@ class ReportedRound(Contract):
 
 
 class GoldenTest(Contract):
-    """The expected detections in a test picture among a version's files. Devices test a version with it before they use it.
+    """The expected detections in a test image among a version's files. Devices test a version with it before they use it.
 
     Rows [class, score, xmin, ymin, xmax, ymax]. A score may be off by `score_tolerance`, an edge by `box_tolerance`: machines round
     differently.

@@ -9,10 +9,10 @@ OPERATORS: Final = "operators"
 PERSON: Final = "openid"
 #: Scope -> the permission that it gives.
 SCOPES: Final[dict[str, str]] = {
-    "detect": "Detect objects in pictures, read labels and models, and watch runs",
+    "detect": "Detect objects in images, read labels and models, and watch runs",
     "predict": "Ask the live version of any task for predictions",
-    "contribute": "Send pictures for training, and train in rounds",
-    "review": "Review pictures that others have sent for training",
+    "contribute": "Send images for training, and train in rounds",
+    "review": "Review images that others have sent for training",
     "runs": "Estimate, start and stop runs, and read their reports",
     "release": "Promote versions, and roll them out to devices",
     "fleet": "List, enrol, suspend and revoke devices and sites",

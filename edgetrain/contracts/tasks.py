@@ -17,7 +17,7 @@ from edgetrain.contracts.trainers import TrainerSpec
 Settings = TypeVar("Settings", bound=BaseModel)
 
 #: The kind of a task's labels: one class for each example (or for each of its steps), any number of labels, numbers,
-#: or objects in a picture.
+#: or objects in an image.
 Kind = Literal["classification", "multilabel", "regression", "detection"]
 #: The loss that a program minimises: the name of one of Keras's losses, `softmax_cross_entropy`, one of a detector's
 #: (`edgetrain.detection.centres.LOSSES`), or `own` for a function that the task defines.
@@ -141,12 +141,12 @@ class ClientSettings(OptimizerSettings):
     mirror: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
-        description="For detectors: flip half of the pictures horizontally.",
+        description="For detectors: flip half of the images horizontally.",
     )
     views: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
-        description="For detectors: train on a new random view of each picture in each epoch.",
+        description="For detectors: train on a new random view of each image in each epoch.",
     )
     shared_moments: bool = Field(
         default=False,
@@ -470,9 +470,9 @@ class ClientData(Contract):
 
 
 class PictureData(Contract):
-    """Original pictures for central training: each part as a COCO file and as the manifest of a SageMaker channel.
+    """Original images for central training: each part as a COCO file and as the manifest of a SageMaker channel.
 
-    A manifest lists the part's COCO file and all its pictures, whose keys share a prefix.
+    A manifest lists the part's COCO file and all its images, whose keys share a prefix.
     """
 
     train: FileEntry
@@ -504,8 +504,8 @@ class DataIndex(Contract):
 
     If the data came with their owners, `client_tests` are the test sets of the single clients, and `test` is a sample of them. `labels` are
     the data's own, if they define any. `examples_per_label` counts the training examples in the order of `encoding.labels`; for a detector
-    it counts objects, not pictures. `notes` describe what the reader left out, and `columns` are the names of an example's numbers in
-    tables. Data sets of earlier versions have none of the four. `validation` are a detector's pictures for choosing its score threshold,
+    it counts objects, not images. `notes` describe what the reader left out, and `columns` are the names of an example's numbers in
+    tables. Data sets of earlier versions have none of the four. `validation` are a detector's images for choosing its score threshold,
     on which no client trains.
 
     A data set from which clients were `erased` is retired: objects that it names are missing, and only reports still read it.

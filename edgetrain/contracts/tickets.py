@@ -210,7 +210,7 @@ class JoinableTask(Contract):
     x: TensorSpec = Field(description="Shape and type of an example's input.")
     y: tuple[TensorSpec, ...] = Field(description="Its targets.")
     labels: tuple[str, ...]
-    preprocessing: dict[str, Any] = Field(description="Conversion of a picture to an input.")
+    preprocessing: dict[str, Any] = Field(description="Conversion of an image to an input.")
 
 
 class JoinableTasks(Contract):

@@ -1,4 +1,4 @@
-"""Keep decoded pictures from one reading of a folder to the next."""
+"""Keep decoded images from one reading of a folder to the next."""
 
 from collections.abc import Callable, Hashable
 from pathlib import Path
@@ -8,7 +8,7 @@ Picture = TypeVar("Picture")
 
 
 class Decoded:
-    """The pictures of the last reading, each by its file's version and the shape that it was scaled to."""
+    """The images of the last reading, each by its file's version and the shape that it was scaled to."""
 
     def __init__(self) -> None:
         self._earlier: dict[Hashable, Any] = {}
@@ -21,7 +21,7 @@ class Decoded:
         decode: Callable[[], Picture],
         place: Callable[[Picture], Picture] = lambda picture: picture,
     ) -> Picture:
-        """Return a picture, which is decoded if its file is new or has changed. `place` returns the copy of it that is kept."""
+        """Return an image, which is decoded if its file is new or has changed. `place` returns the copy of it that is kept."""
         about = path.stat()
         key = path, about.st_mtime_ns, about.st_ctime_ns, about.st_size, shape
         known = self._current.get(key, self._earlier.get(key))
@@ -29,5 +29,5 @@ class Decoded:
         return cast("Picture", self._current[key])
 
     def forget_unused(self) -> None:
-        """End a reading, and forget the pictures that it has not asked for."""
+        """End a reading, and forget the images that it has not asked for."""
         self._earlier, self._current = self._current, {}

@@ -1,6 +1,6 @@
 """Open a folder or file of data: for imports, simulations, sites, devices and predictions alike.
 
-Readers are imported when their format is found, so arrays and pictures need only what a device has, and tables need no Pillow.
+Readers are imported when their format is found, so arrays and images need only what a device has, and tables need no Pillow.
 """
 
 import sys
@@ -44,9 +44,9 @@ CONTENTS: Final[Mapping[FormatName, str]] = {
     "voc": "boxes in Pascal VOC format",
     "yolo": "boxes in YOLO format",
 }
-#: Dimensions of a picture: height, width, colours.
+#: Dimensions of an image: height, width, colours.
 PICTURE: Final = 3
-#: Pictures whose names are searched in the beginning of a table.
+#: Images whose names are searched in the beginning of a table.
 SEARCHED: Final = 1_000
 
 
@@ -56,7 +56,7 @@ class FolderOptions:
 
     With an `owner`, all examples are this client's. Otherwise the files name the clients, or the examples are divided among `clients`.
     `has_share`: the user chose the share of `hold_out`. The encoding of `tables` also applies to annotations. `classes` are a
-    detector's, if the user names them, and `images` is the folder of COCO's pictures, if they are elsewhere.
+    detector's, if the user names them, and `images` is the folder of COCO's images, if they are elsewhere.
     """
 
     format: FormatName | None = None
@@ -67,9 +67,9 @@ class FolderOptions:
     tables: TableOptions = field(default_factory=TableOptions)
     classes: tuple[str, ...] = ()
     images: Path | None = None
-    #: Whether a detector has validation pictures. If not, none are drawn, and the data's own may be an owner's test set.
+    #: Whether a detector has validation images. If not, none are drawn, and the data's own may be an owner's test set.
     validates: bool = True
-    #: Pictures that an earlier reading has decoded.
+    #: Images that an earlier reading has decoded.
     decoded: Decoded | None = None
 
 
@@ -115,7 +115,7 @@ class Folder:
             ("images", self._are_in_classes(pictures, task)),
             ("csv", tables - {".txt"} or (self.path.is_file() and not (arrays or pictures))),
         ]
-        # A text file may be a README, and a picture a plot. If there is nothing else, their readers say what is wrong.
+        # A text file may be a README, and an image a plot. If there is nothing else, their readers say what is wrong.
         others: list[tuple[FormatName, object]] = [("npz", arrays), ("csv", tables), ("images", pictures)]
         return [name for name, found in likely if found] or [name for name, found in others if found][:1]
 
@@ -123,7 +123,7 @@ class Folder:
         """Return the format in which the data are read for a task, or for one that is generated from them.
 
         Raises:
-            DataFileInvalid: there are no such data, or without a task they may be pictures or tables.
+            DataFileInvalid: there are no such data, or without a task they may be images or tables.
         """
         if self.options.format is not None and self.options.owner is None:  # its reader says what does not fit
             return self.options.format
@@ -149,7 +149,7 @@ class Folder:
         other = other_format(self.path)
         return DataFileInvalid(
             f"{self.path} has no data{f' for task {task.name}' if task else ''}: expected tables, .npz files, "
-            f"{'' if task else 'pictures with boxes, '}or for a classifier of images one folder per class{f' ({other})' if other else ''}"
+            f"{'' if task else 'images with boxes, '}or for a classifier of images one folder per class{f' ({other})' if other else ''}"
         )
 
     # --- reading
@@ -217,7 +217,7 @@ class Folder:
         return Tables(files, replace(options.tables, clients=options.clients, owner=options.owner))
 
     def annotated(self, name: FormatName, classes: tuple[str, ...]) -> "AnnotatedFolder":
-        """Return the pictures with boxes in one of the formats of `BOXES`. Without `classes`, the annotations define them.
+        """Return the images with boxes in one of the formats of `BOXES`. Without `classes`, the annotations define them.
 
         Raises:
             DataFileInvalid: the files have another layout.
@@ -250,7 +250,7 @@ class Folder:
 
     @cached_property
     def pictures(self) -> list[Path]:
-        """Return the files that are named like pictures."""
+        """Return the files that are named like images."""
         if all(path.suffix.lower() in (NPZ, *ENDINGS) for path in self.files):
             return []
         from edgetrain.detection.pictures import own_formats
@@ -258,7 +258,7 @@ class Folder:
         return [path for path in self.files if path.suffix.lower() in own_formats()]
 
     def _are_in_classes(self, pictures: list[Path], task: Task | None) -> bool:
-        """Return whether a folder of pictures is one of the task's classes; without a task, whether there are several folders."""
+        """Return whether a folder of images is one of the task's classes; without a task, whether there are several folders."""
         folders = {path.relative_to(self.path).parts[:-1] for path in pictures} - {()}
         if task is None:
             return len(folders) > 1
@@ -269,7 +269,7 @@ class Folder:
         return path.suffix.lower() == ".json" and (names == ["train.json"] or names[:-1] == ["train"])
 
     def _lists_its_pictures(self) -> bool:
-        """Return whether a table has the name of a picture, so that it is only an index of the pictures."""
+        """Return whether a table has the name of an image, so that it is only an index of the images."""
         names = {path.name.encode(errors="replace") for path in self.pictures[:SEARCHED]}
         for path in self.files:
             if path.suffix.lower() in ENDINGS:

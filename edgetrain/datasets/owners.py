@@ -62,7 +62,7 @@ def _is_of_another_script(letter: str) -> bool:
 
 
 def spread(pictures: int, clients: Sequence[str]) -> list[str]:
-    """Assign a client to each picture: evenly, and always in the same way."""
+    """Assign a client to each image: evenly, and always in the same way."""
     places = np.empty(pictures, np.int64)
     places[np.random.default_rng(SPREAD_SEED).permutation(pictures)] = np.arange(pictures) % len(clients)
     return [clients[place] for place in places.tolist()]

@@ -23,7 +23,7 @@ NO_CLIENT: Final = ""
 
 @dataclass(frozen=True)
 class PictureFile:
-    """The picture from which an example was made: `entry` and `objects` are its entries in COCO's `images` and `annotations`.
+    """The image from which an example was made: `entry` and `objects` are its entries in COCO's `images` and `annotations`.
 
     `read` returns its bytes; they are JPEG or PNG, as the extension of `entry["file_name"]` says.
     """
@@ -52,7 +52,7 @@ class ClientPart:
     """Some of one client's examples: `x` [n, ...] and `y` [n, ...], in the task's format. `held_out`: they are for testing.
 
     `x[:]` is always an array. `pictures` are the sources of the examples, if those are stored too. `validation`: they are a detector's
-    validation pictures, for neither training nor testing. `sample_weight` are the weights of training examples, if they have any.
+    validation images, for neither training nor testing. `sample_weight` are the weights of training examples, if they have any.
     `persons` has a number for each example that those of one person share, if the owner names them.
     """
 

@@ -1,4 +1,4 @@
-"""A data set's own training, validation and test splits: their names, and the one split to which each picture belongs."""
+"""A data set's own training, validation and test splits: their names, and the one split to which each image belongs."""
 
 import re
 from collections import Counter, defaultdict
@@ -14,7 +14,7 @@ from edgetrain.text.remarks import Remarks
 
 
 class Split(IntEnum):
-    """A split that comes with a data set. A picture that is in two splits stays in the later one."""
+    """A split that comes with a data set. An image that is in two splits stays in the later one."""
 
     TRAINING = 0
     VALIDATION = 1
@@ -105,7 +105,7 @@ class FolderSplits:
 def settle(
     splits: Sequence[Split], contents: Sequence[Hashable], names: Sequence[str], remarks: Remarks
 ) -> list[Split | None]:
-    """Return the split in which each picture is used; None: another split has the same picture, as `contents` show.
+    """Return the split in which each image is used; None: another split has the same image, as `contents` show.
 
     A single split is the training split, whatever its name. Without a test split, the validation split is the test set.
 

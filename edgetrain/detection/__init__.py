@@ -1,1 +1,1 @@
-"""Object detection: read pictures, and turn a detector's raw outputs into boxes. Only NumPy and Pillow, no I/O."""
+"""Object detection: read images, and turn a detector's raw outputs into boxes. Only NumPy and Pillow, no I/O."""

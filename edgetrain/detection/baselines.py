@@ -1,4 +1,4 @@
-"""Score a constant box as a detector's baseline. It needs no picture, and scores well on photographs with one large object."""
+"""Score a constant box as a detector's baseline. It needs no image, and scores well on photographs with one large object."""
 
 from itertools import combinations, product
 from typing import Final
@@ -19,30 +19,30 @@ HIT: Final = 0.5
 
 
 def constant_metrics(objects: Objects, labels: tuple[str, ...]) -> dict[str, float]:
-    """Return the AP50 of a constant box on pictures with these objects [pictures, most, 6], as a metric."""
+    """Return the AP50 of a constant box on images with these objects [images, most, 6], as a metric."""
     return {CONSTANT_AP50: average_precision(constant_boxes(objects), objects, labels)["ap50"]}
 
 
 def constant_boxes(objects: Objects) -> list[tuple[Detection, ...]]:
-    """Return, for each picture, the median box of each class.
+    """Return, for each image, the median box of each class.
 
-    The median is that of the other half of the pictures, so that no picture gets a box that was made from its own objects.
+    The median is that of the other half of the images, so that no image gets a box that was made from its own objects.
     """
     of_others = (_medians(objects[1::2]), _medians(objects[::2]))
     return [of_others[picture % 2] for picture in range(len(objects))]
 
 
 def grid_boxes(most: int) -> npt.NDArray[np.float64]:
-    """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many, or else only the whole picture."""
+    """Return all boxes [n, 4] whose edges are on a grid: the finest one that has at most this many, or else only the whole image."""
     steps = max((n for n in range(1, FINEST_GRID + 1) if (n * (n + 1) // 2) ** 2 <= most), default=1)
     sides = [*combinations(np.linspace(0, 1, steps + 1), 2)]
     return np.array([(left, top, right, bottom) for (left, right), (top, bottom) in product(sides, sides)])
 
 
 def count_hits(objects: Objects, classes: int, boxes: npt.NDArray[np.float64]) -> npt.NDArray[np.int64]:
-    """Return [classes, 1 + boxes]: the objects of each class, and the pictures in which each of the `boxes` hits one of them.
+    """Return [classes, 1 + boxes]: the objects of each class, and the images in which each of the `boxes` hits one of them.
 
-    The counts of several sets of pictures can be added, and contain no coordinates.
+    The counts of several sets of images can be added, and contain no coordinates.
     """
     counts = np.zeros((classes, 1 + len(boxes)), np.int64)
     for rows in objects:
@@ -66,8 +66,8 @@ def worse_than_constant(metrics: dict[str, float]) -> str | None:
     if not {CONSTANT_AP50, "ap50"} <= metrics.keys() or metrics["ap50"] > metrics[CONSTANT_AP50]:
         return None
     return (
-        f"ap50 is {metrics['ap50']:.4f}, and a constant box in every picture has {metrics[CONSTANT_AP50]:.4f}: the model has not "
-        "learned to find the objects, and needs more training or more pictures"
+        f"ap50 is {metrics['ap50']:.4f}, and a constant box in every image has {metrics[CONSTANT_AP50]:.4f}: the model has not "
+        "learned to find the objects, and needs more training or more images"
     )
 
 

@@ -8,12 +8,12 @@ import numpy.typing as npt
 from edgetrain.contracts import SsdDecoder
 
 Float64 = npt.NDArray[np.float64]
-#: An anchor enlarged by e to this power covers every picture; larger exponents would overflow.
+#: An anchor enlarged by e to this power covers every image; larger exponents would overflow.
 LARGEST_EXPONENT = 30.0
 
 
 def decode_boxes(encodings: npt.NDArray[Any], anchors: Float64, decoder: SsdDecoder) -> Float64:
-    """Return boxes [n, 4] (xmin, ymin, xmax, ymax as fractions of the picture, clipped at its edges).
+    """Return boxes [n, 4] (xmin, ymin, xmax, ymax as fractions of the image, clipped at its edges).
 
     `encodings` and `anchors` are [n, 4] with y before x: the centre is moved by `encoding / centre_scale` anchors, and height and width are
     the anchor's times exp(encoding / size_scale).

@@ -13,15 +13,15 @@ import numpy.typing as npt
 
 from edgetrain.contracts import DetectorInput, DetectorSpec, SsdAnchors, SsdDecoder, TaskSpec
 
-#: Numbers per object in an example: class (-1: no object), xmin, ymin, xmax, ymax as fractions of the picture, 1 for a crowd.
+#: Numbers per object in an example: class (-1: no object), xmin, ymin, xmax, ymax as fractions of the image, 1 for a crowd.
 OBJECT_NUMBERS: Final = 6
 #: Numbers per box in a network's output, after the classes' logits.
 BOX_NUMBERS: Final = 4
-#: The extent, as a fraction of the picture, that a network encodes as 0.
+#: The extent, as a fraction of the image, that a network encodes as 0.
 OBJECT_SIZE: Final = 0.25
 #: The logit assigned to a cell that is not a centre.
 NO_CENTRE: Final = -30.0
-#: The score threshold of a detector for which none was chosen on validation pictures.
+#: The score threshold of a detector for which none was chosen on validation images.
 MIN_SCORE: Final = 0.3
 #: The losses of such networks. Each has a module in `edgetrain.tasks.compiler.lowering`.
 LOSSES: Final = ("centres", "regions", "soft_regions")
@@ -32,7 +32,7 @@ LOGITS: Final = "logits"
 def with_zero_padding(objects: npt.NDArray[Any]) -> npt.NDArray[Any]:
     """Return `objects` with zeros after the class of each row that is no object.
 
-    A program computes with these rows, too, and a box outside the picture would make its loss NaN.
+    A program computes with these rows, too, and a box outside the image would make its loss NaN.
     """
     cleared = objects.copy()
     cleared[objects[..., 0] < 0, 1:] = 0
@@ -69,7 +69,7 @@ def detector_of(spec: TaskSpec, cells: int, min_score: float = MIN_SCORE) -> Det
 
 
 def read_answer(answer: npt.NDArray[np.float32]) -> dict[str, npt.NDArray[Any]]:
-    """Convert one picture's output [height, width, classes + 4] into that of a frozen detector.
+    """Convert one image's output [height, width, classes + 4] into that of a frozen detector.
 
     The result has `boxes` [cells, 4] and `logits` [cells, classes].
     """
@@ -82,7 +82,7 @@ def read_answer(answer: npt.NDArray[np.float32]) -> dict[str, npt.NDArray[Any]]:
 
 
 def with_mirrored(objects: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
-    """Return the objects [pictures, most, 6], followed by those of the same pictures flipped horizontally."""
+    """Return the objects [images, most, 6], followed by those of the same images flipped horizontally."""
     mirrored = objects.copy()
     mirrored[..., [1, 3]] = 1 - objects[..., [3, 1]]
     return np.concatenate([objects, mirrored])

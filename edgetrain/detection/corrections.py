@@ -14,9 +14,9 @@ SHOWN_CHARACTERS: Final = 60
 
 
 def checked_objects(objects: Any, labels: Sequence[str]) -> tuple[ObjectRow, ...]:
-    """Return rows `[class, xmin, ymin, xmax, ymax]` from parsed JSON; no rows mean that the picture has no objects.
+    """Return rows `[class, xmin, ymin, xmax, ymax]` from parsed JSON; no rows mean that the image has no objects.
 
-    A class is an index into `labels`, which some programs write as 0.0; coordinates are fractions of the upright picture's width and
+    A class is an index into `labels`, which some programs write as 0.0; coordinates are fractions of the upright image's width and
     height.
 
     Raises:
@@ -43,7 +43,7 @@ def _checked(row: Any, what: str, labels: Sequence[str]) -> ObjectRow:
         )
     if not all(0 <= edge <= 1 for edge in box):
         raise ObjectsInvalid(
-            f"{what} is outside the picture: expected fractions of its width and height, from 0 to 1",
+            f"{what} is outside the image: expected fractions of its width and height, from 0 to 1",
             code="box_invalid",
         )
     xmin, ymin, xmax, ymax = map(float, box)

@@ -1,4 +1,4 @@
-"""Detections in a picture."""
+"""Detections in an image."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -12,13 +12,13 @@ from edgetrain.detection.boxes import best_classes, decode_boxes
 from edgetrain.detection.suppression import suppress
 from edgetrain.errors import ModelDiverged
 
-#: Digits after the decimal point: a ten thousandth of a pixel in the largest picture, and free of differences between CPUs.
+#: Digits after the decimal point: a ten thousandth of a pixel in the largest image, and free of differences between CPUs.
 DIGITS = 6
 
 
 @dataclass(frozen=True)
 class Detection:
-    """One object: index into the detector's labels, score, and box as fractions (0..1) of the upright picture's width and height."""
+    """One object: index into the detector's labels, score, and box as fractions (0..1) of the upright image's width and height."""
 
     label: int
     score: float
@@ -43,7 +43,7 @@ def detections_of(
 ) -> tuple[Detection, ...]:
     """Convert the model's raw outputs, by name and without their batch dimension, into detections, best first.
 
-    Each anchor contributes its most likely class if that scores at least `min_score`. Boxes outside the picture are dropped. `min_score`
+    Each anchor contributes its most likely class if that scores at least `min_score`. Boxes outside the image are dropped. `min_score`
     and `max_detections` default to the spec's values.
 
     Raises:

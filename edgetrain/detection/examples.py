@@ -1,4 +1,4 @@
-"""Convert a picture into a classifier's example, alike for training and for predictions."""
+"""Convert an image into a classifier's example, alike for training and for predictions."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,13 +16,13 @@ def rgb_of(picture: bytes | Path) -> Rgb:
     """Decode a file's bytes from anybody, or a trusted file.
 
     Raises:
-        PictureInvalid: it is not a picture, is damaged, or is too large.
+        PictureInvalid: it is not an image, is damaged, or is too large.
     """
     return read_own_picture(picture) if isinstance(picture, Path) else read_picture(picture).rgb
 
 
 def example_of(picture: bytes | Path | Rgb, shape: Sequence[int]) -> tuple[npt.NDArray[Any], bool]:
-    """Return a picture stretched to [height, width, colours] with pixels from 0 to 255, and whether it is one of `read_levels`.
+    """Return an image stretched to [height, width, colours] with pixels from 0 to 255, and whether it is one of `read_levels`.
 
     Raises:
         PictureInvalid: see `rgb_of`.

@@ -1,4 +1,4 @@
-"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes, and the pictures with most errors."""
+"""Count what a detector's score threshold gives: the objects that it finds, its wrong boxes, and the images with most errors."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -13,9 +13,9 @@ from edgetrain.detection.thresholds import ScoreCounts, counts_by_class
 
 Detected = Sequence[Sequence[Detection]]
 Objects = npt.NDArray[np.float32]
-#: The most training pictures on which a model is measured.
+#: The most training images on which a model is measured.
 TRAINING_SAMPLE: Final = 100
-#: Pictures in a report.
+#: Images in a report.
 SHOWN: Final = 12
 
 
@@ -33,7 +33,7 @@ def findings_of(
 
 
 def findings_in(detected: Detected, objects: Objects, labels: Sequence[str], min_score: float) -> Findings:
-    """Return the results in pictures with these objects [pictures, most, 6]. `detected` also has detections below the threshold."""
+    """Return the results in images with these objects [images, most, 6]. `detected` also has detections below the threshold."""
     ap50 = average_precision(detected, objects, labels)["ap50"]
     return findings_of(counts_by_class(detected, objects, labels), labels, min_score, pictures=len(objects), ap50=ap50)
 
@@ -41,7 +41,7 @@ def findings_in(detected: Detected, objects: Objects, labels: Sequence[str], min
 def worst_pictures(
     detected: Detected, objects: Objects, labels: Sequence[str], min_score: float
 ) -> tuple[SeenPicture, ...]:
-    """Return the pictures with most missed objects and wrong boxes, the worst first."""
+    """Return the images with most missed objects and wrong boxes, the worst first."""
     drawn = [[one for one in detections if one.score >= min_score] for detections in detected]
     errors = errors_by_picture(drawn, objects, labels)
     return tuple(

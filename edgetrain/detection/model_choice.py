@@ -1,4 +1,4 @@
-"""The rule that chooses between the two pretrained detectors, from figures of the training pictures.
+"""The rule that chooses between the two pretrained detectors, from figures of the training images.
 
 The small one is enough only for two kinds of data. In doubt the rule takes the large one, which costs time, but no accuracy.
 """
@@ -12,10 +12,10 @@ import numpy.typing as npt
 
 PRETRAINED: Final = "mobilenet"
 LARGE: Final = "mobilenet-large"
-#: The entry of a data set's source which says why its pictures were scaled for their model.
+#: The entry of a data set's source which says why its images were scaled for their model.
 MODEL_REASON: Final = "model_reason"
 WITHOUT_PICTURES: Final = (
-    f"Model {PRETRAINED}, because there are no pictures to choose by. It suits a fixed camera, or one class of large objects; "
+    f"Model {PRETRAINED}, because there are no images to choose by. It suits a fixed camera, or one class of large objects; "
     f"for varied scenes or tiny objects, add --model {LARGE}."
 )
 
@@ -23,7 +23,7 @@ WITHOUT_PICTURES: Final = (
 THUMBNAIL: Final = 8
 #: Scenes look alike up to this difference. A microscope has 0.05, and sets of snapshots have 0.25 to 0.5.
 ALIKE: Final = 0.10
-#: An object's size is the square root of its share of the picture. Tiny: two cells of the small model's map. Big: COCO's 96 pixels of 320.
+#: An object's size is the square root of its share of the image. Tiny: two cells of the small model's map. Big: COCO's 96 pixels of 320.
 TINY: Final = 0.05
 BIG: Final = 0.30
 #: The most classes for the small model's head of 32 channels.
@@ -32,7 +32,7 @@ FEW_CLASSES: Final = 16
 
 @dataclass(frozen=True)
 class Survey:
-    """Figures of a set's training pictures.
+    """Figures of a set's training images.
 
     Three quarters of the thumbnails differ from their median by at most `difference`, as a fraction of their brightness. Nine tenths of
     the objects have at least this `size`.
@@ -44,7 +44,7 @@ class Survey:
 
     @classmethod
     def of(cls, thumbnails: npt.NDArray[np.uint8], areas: Sequence[float], classes: int) -> Self:
-        """Measure thumbnails [n, height, width, 3], and the areas of objects as fractions of their pictures."""
+        """Measure thumbnails [n, height, width, 3], and the areas of objects as fractions of their images."""
         lit = thumbnails / np.maximum(thumbnails.mean((1, 2, 3), keepdims=True), 1)  # the light may change
         differences = np.abs(lit - np.median(lit, 0)).mean((1, 2, 3))
         difference, size = np.quantile(differences, 0.75), np.sqrt(np.quantile(areas, 0.1))
@@ -60,18 +60,18 @@ class ModelChoice:
 
 
 def choose(survey: Survey) -> ModelChoice:
-    """Return the model that suits these pictures."""
+    """Return the model that suits these images."""
     model, why = _suited(survey)
     other = f"--model {LARGE} is slower, and can be more accurate"
     if model == LARGE:
-        other = f"--model {PRETRAINED} is quicker, and usually much less accurate on such pictures"
+        other = f"--model {PRETRAINED} is quicker, and usually much less accurate on such images"
     return ModelChoice(model, f"Model {model}, because {why}. {other}.")
 
 
 def keep(model: str, why: str, survey: Survey) -> ModelChoice:
-    """Return a model that the pictures must not change, for the reason `why`, with the one that would suit them."""
+    """Return a model that the images must not change, for the reason `why`, with the one that would suit them."""
     suited, because = _suited(survey)
-    advice = "It also suits the pictures" if suited == model else f"--model {suited} would suit the pictures better"
+    advice = "It also suits the images" if suited == model else f"--model {suited} would suit the images better"
     return ModelChoice(model, f"Model {model}, because {why}. {advice}: {because}.")
 
 
@@ -82,7 +82,7 @@ def _suited(survey: Survey) -> tuple[str, str]:
 
     def sizes(limit: float) -> str:
         return (
-            f"the smallest tenth span up to {_percent(survey.size)} of a picture's side; the limit is {_percent(limit)}"
+            f"the smallest tenth span up to {_percent(survey.size)} of an image's side; the limit is {_percent(limit)}"
         )
 
     if is_alike and survey.size < TINY:

@@ -1,4 +1,4 @@
-"""Read pictures of any size from their owners: phones and cameras take larger ones than the API accepts."""
+"""Read images of any size from their owners: phones and cameras take larger ones than the API accepts."""
 
 from dataclasses import dataclass
 
@@ -10,7 +10,7 @@ from edgetrain.errors import PictureInvalid
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """A picture's header: `width` and `height` are in pixels as stored, before EXIF's `orientation` is applied.
+    """An image's header: `width` and `height` are in pixels as stored, before EXIF's `orientation` is applied.
 
     `is_large`: the API and the training jobs do not accept such a file, so it has to be scaled. `is_deep`: it has 16 bits per channel.
     """
@@ -23,7 +23,7 @@ class Header:
 
 
 def read_header(body: bytes) -> Header:
-    """Read a picture's header without decoding pixels.
+    """Read an image's header without decoding pixels.
 
     Raises:
         PictureInvalid: it is neither JPEG nor PNG, is truncated, or has more pixels than can be decoded.
@@ -36,7 +36,7 @@ def read_header(body: bytes) -> Header:
 
 
 def scale(body: bytes) -> bytes:
-    """Convert a picture of any size into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in width and height.
+    """Convert an image of any size into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in width and height.
 
     Raises:
         PictureInvalid: see `read_header`, or a pixel cannot be decoded.
@@ -45,7 +45,7 @@ def scale(body: bytes) -> bytes:
 
 
 def read_photograph(body: bytes) -> Rgb:
-    """Decode a picture of any size as `read_picture` does. A JPEG that the API would refuse is decoded at a fraction of its size.
+    """Decode an image of any size as `read_picture` does. A JPEG that the API would refuse is decoded at a fraction of its size.
 
     Raises:
         PictureInvalid: see `scale`.
@@ -56,7 +56,7 @@ def read_photograph(body: bytes) -> Rgb:
 
 
 def read_scaled(body: bytes, height: int, width: int) -> Rgb:
-    """Decode a picture of any size and stretch it to [height, width, 3], quickly: a JPEG is decoded no larger than needed.
+    """Decode an image of any size and stretch it to [height, width, 3], quickly: a JPEG is decoded no larger than needed.
 
     Raises:
         PictureInvalid: see `scale`.
@@ -69,7 +69,7 @@ def _essence(body: bytes) -> Essence:
     picture = essence(body, largest=limits.PHOTOGRAPH_BYTES, side=limits.PHOTOGRAPH_SIDE)
     if picture.width * picture.height > limits.PHOTOGRAPH_PIXELS:
         raise PictureInvalid(
-            f"the picture has {picture.width} x {picture.height} pixels: expected at most {limits.PHOTOGRAPH_PIXELS:,} in total",
+            f"the image has {picture.width} x {picture.height} pixels: expected at most {limits.PHOTOGRAPH_PIXELS:,} in total",
             code="picture_dimensions",
         )
     return picture

@@ -1,4 +1,4 @@
-"""Read pictures from untrusted senders: JPEG and PNG, recognised by their content. Nothing is decoded before its size is known."""
+"""Read images from untrusted senders: JPEG and PNG, recognised by their content. Nothing is decoded before its size is known."""
 
 import io
 from collections.abc import Iterator
@@ -39,14 +39,14 @@ __all__ = [
 ]
 
 Rgb = npt.NDArray[np.uint8]
-#: The grey of a picture with more than 8 bits, [height, width].
+#: The grey of an image with more than 8 bits, [height, width].
 Levels = npt.NDArray[np.float32]
-#: `Image.open` would also refuse large pictures, which `essence` already checks.
+#: `Image.open` would also refuse large images, which `essence` already checks.
 READERS: Final = {JPEG: JpegImageFile, PNG: PngImageFile}
 #: Quality of scaled JPEGs, without chroma subsampling: it changes detection scores by about 0.01.
 QUALITY: Final = 92
 ORIENTATION: Final = 0x0112
-#: EXIF's orientation -> the operation that makes the picture upright.
+#: EXIF's orientation -> the operation that makes the image upright.
 TURNS: Final = {
     2: Image.Transpose.FLIP_LEFT_RIGHT,
     3: Image.Transpose.ROTATE_180,
@@ -56,7 +56,7 @@ TURNS: Final = {
     7: Image.Transpose.TRANSVERSE,
     8: Image.Transpose.ROTATE_90,
 }
-#: A small picture with more bytes has other data after its pixels, and may exceed the endpoint's payload.
+#: A small image with more bytes has other data after its pixels, and may exceed the endpoint's payload.
 LARGEST_AS_IT_IS: Final = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES // 2
 SIDES_SWAPPED: Final = frozenset({5, 6, 7, 8})
 WITH_ALPHA: Final = frozenset({"LA", "PA", "RGBA"})
@@ -69,7 +69,7 @@ NO_PICTURES: Final = frozenset({"BUFR", "EPS", "GRIB", "HDF5", "MPEG", "WMF"})
 
 @dataclass(frozen=True)
 class Picture:
-    """An upright picture: `rgb` is uint8 [height, width, 3], `media_type` is that of the original file."""
+    """An upright image: `rgb` is uint8 [height, width, 3], `media_type` is that of the original file."""
 
     rgb: Rgb
     media_type: str
@@ -95,10 +95,10 @@ class Shrunk:
 
 
 def read_picture(body: bytes) -> Picture:
-    """Decode a JPEG or PNG file into an upright (EXIF) RGB picture. Transparent pixels become white, 16 bits per channel become 8.
+    """Decode a JPEG or PNG file into an upright (EXIF) RGB image. Transparent pixels become white, 16 bits per channel become 8.
 
     Raises:
-        PictureInvalid: it is not a picture, is damaged, or exceeds the `limits`; `code` says which.
+        PictureInvalid: it is not an image, is damaged, or exceeds the `limits`; `code` says which.
     """
     source = essence(body)
     return Picture(decode(source), source.media_type)
@@ -128,7 +128,7 @@ def read_own_picture(path: Path) -> Rgb:
 
 
 def read_levels(picture: Path | bytes) -> Levels | None:
-    """Decode a grey picture with more than 8 bits (a trusted file, or anybody's bytes) without rounding or clipping; None for others.
+    """Decode a grey image with more than 8 bits (a trusted file, or anybody's bytes) without rounding or clipping; None for others.
 
     Whole numbers are divided by 256, and floats stay. The scale never depends on the pixels, so it is the same for all clients.
 
@@ -180,7 +180,7 @@ def own_formats() -> dict[str, str]:
 
 
 def shrink(body: bytes, side: int = limits.DETECTION_SIDE) -> Shrunk:
-    """Return the picture, upright, as a JPEG of at most `side` pixels in width and height, with its proportions kept.
+    """Return the image, upright, as a JPEG of at most `side` pixels in width and height, with its proportions kept.
 
     A JPEG that is already small and upright is not compressed again. The only metadata that may remain is EXIF without orientation.
 
@@ -261,7 +261,7 @@ def _loaded(image: Image.Image) -> Image.Image:
 
 
 def _undecodable(error: Exception) -> PictureInvalid:
-    if isinstance(error, MemoryError):  # not caused by the picture
+    if isinstance(error, MemoryError):  # not caused by the image
         raise error
     return damaged("it cannot be decoded completely")
 
@@ -278,7 +278,7 @@ def orientation_of(image: Image.Image) -> int:
     try:
         exif.load(raw)
         value = exif.get(ORIENTATION)
-    # damaged metadata does not make a picture unreadable, and Pillow does not document its exceptions
+    # damaged metadata does not make an image unreadable, and Pillow does not document its exceptions
     except Exception:
         return 1
     return value if value in TURNS else 1

@@ -15,7 +15,7 @@ import numpy.typing as npt
 
 from edgetrain.detection.detections import Detection
 
-#: The tool expects pixels: every picture is treated as a square of this size.
+#: The tool expects pixels: every image is treated as a square of this size.
 SIDE: Final = 1000.0
 
 
@@ -53,7 +53,7 @@ def matches_of(
 def errors_by_picture(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> npt.NDArray[np.int64]:
-    """Return [pictures, 2]: the missed objects and the wrong detections in each picture, at an overlap of one half."""
+    """Return [images, 2]: the missed objects and the wrong detections in each image, at an overlap of one half."""
     errors = np.zeros((len(objects), 2), np.int64)
     for case in filter(None, _evaluated(detected, objects, labels).evalImgs):
         missed = (case["gtMatches"][0] == 0) & (case["gtIgnore"] == 0)
@@ -67,7 +67,7 @@ def average_precision(
 ) -> dict[str, float]:
     """Return `ap50` (an overlap of one half suffices) and `ap` (mean over overlaps from 0.5 to 0.95), averaged over the occurring classes.
 
-    `objects` is [pictures, most, 6] (`edgetrain.detection.centres`). If there are no objects at all, both are 0.
+    `objects` is [images, most, 6] (`edgetrain.detection.centres`). If there are no objects at all, both are 0.
     """
     by_class = _evaluated(detected, objects, labels).eval["precision"][:, :, :, 0, -1]  # [overlaps, recalls, classes]
     present = by_class[:, :, (by_class > -1).all(axis=(0, 1))]

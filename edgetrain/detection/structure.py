@@ -1,7 +1,7 @@
 """Parse the structure of a JPEG or PNG file before anything is decoded.
 
 Only the parts that determine the pixels and their orientation are passed to a decoder: colour profiles, comments, previews and further
-pictures may be decompression bombs, and nothing here uses them.
+images may be decompression bombs, and nothing here uses them.
 """
 
 import re
@@ -56,16 +56,16 @@ def essence(body: bytes, *, largest: int = limits.PICTURE_BYTES, side: int = lim
         PictureInvalid: it is empty, too large, neither JPEG nor PNG, too wide or high, or malformed.
     """
     if not body:
-        raise PictureInvalid("the picture is empty: expected a JPEG or PNG file", code="picture_empty")
+        raise PictureInvalid("the image is empty: expected a JPEG or PNG file", code="picture_empty")
     if len(body) > largest:
-        raise PictureInvalid(f"the picture has {len(body)} bytes: expected at most {largest}", code="picture_too_large")
+        raise PictureInvalid(f"the image has {len(body)} bytes: expected at most {largest}", code="picture_too_large")
     kind = media_type(body)
     if kind is None:
         raise PictureInvalid("the bytes are neither a JPEG nor a PNG file", code="picture_type")
     parsed = _jpeg(body) if kind == JPEG else _png(body)
     if max(parsed.width, parsed.height) > side:
         raise PictureInvalid(
-            f"the picture has {parsed.width} x {parsed.height} pixels: expected at most {side} x {side}",
+            f"the image has {parsed.width} x {parsed.height} pixels: expected at most {side} x {side}",
             code="picture_dimensions",
         )
     return parsed
@@ -73,7 +73,7 @@ def essence(body: bytes, *, largest: int = limits.PICTURE_BYTES, side: int = lim
 
 def damaged(why: str) -> PictureInvalid:
     """Return the error for a file that cannot be decoded."""
-    return PictureInvalid(f"the picture is damaged: {why}", code="picture_damaged")
+    return PictureInvalid(f"the image is damaged: {why}", code="picture_damaged")
 
 
 def _jpeg(body: bytes) -> Essence:
@@ -103,7 +103,7 @@ def _jpeg(body: bytes) -> Essence:
 
 
 def _scans(body: bytes, begin: int) -> bytes:
-    """Return the scans from byte `begin` to the picture's end. Some phones append a video."""
+    """Return the scans from byte `begin` to the image's end. Some phones append a video."""
     at, scans = begin, 0
     for _ in range(limits.PICTURE_PARTS):
         match = MARKER_IN_SCAN.search(body, at)

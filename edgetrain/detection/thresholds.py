@@ -1,4 +1,4 @@
-"""Choose a detector's score threshold, and the scores around it that are doubtful, from its detections on validation pictures."""
+"""Choose a detector's score threshold, and the scores around it that are doubtful, from its detections on validation images."""
 
 import math
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ Float64 = npt.NDArray[np.float64]
 THRESHOLDS: Final = tuple(hundredths / 100 for hundredths in range(5, 91))
 #: F1 scores that differ by more than this never count as equal.
 NEARLY: Final = 0.05
-#: Doubtful detections for each validation picture. So at most this share of these pictures is doubtful.
+#: Doubtful detections for each validation image. So at most this share of these images is doubtful.
 DOUBTS: Final = 0.25
 #: Doubtful scores differ from the threshold by at most this fraction of it.
 WIDEST: Final = 0.5
@@ -48,7 +48,7 @@ class ScoreCounts:
 def counts_by_class(
     detected: Sequence[Sequence[Detection]], objects: npt.NDArray[np.float32], labels: Sequence[str]
 ) -> dict[int, ScoreCounts]:
-    """Count the detections in pictures with these objects [pictures, most, 6], for each class that was detected or has objects."""
+    """Count the detections in images with these objects [images, most, 6], for each class that was detected or has objects."""
     return {
         label: ScoreCounts(case.scores, 1.0 * case.right[0], 1.0 * case.wrong[0], case.objects, len(objects))
         for label, case in matches_of(detected, objects, labels).items()
@@ -78,7 +78,7 @@ def lowest_doubtful(min_score: float, doubt_score: float) -> float:
 def _best_threshold(counts: ScoreCounts) -> float | None:
     """Return the one of THRESHOLDS with the highest F1 score over all objects.
 
-    Thresholds that differ by about one object count as equally good, and the middle one of them is chosen: on few pictures the very best
+    Thresholds that differ by about one object count as equally good, and the middle one of them is chosen: on few images the very best
     is often at one end, by chance.
     """
     right, wrong = (
@@ -90,7 +90,7 @@ def _best_threshold(counts: ScoreCounts) -> float | None:
 
 
 def _doubt_score(counts: ScoreCounts, min_score: float) -> float:
-    """Return the upper end of the widest band around the threshold that has at most DOUBTS detections for each picture."""
+    """Return the upper end of the widest band around the threshold that has at most DOUBTS detections for each image."""
     distances = np.abs(counts.scores - min_score)
     order = np.argsort(distances)
     beyond = distances[order][(counts.right + counts.wrong)[order].cumsum() > DOUBTS * counts.pictures]

@@ -6,16 +6,16 @@ from typing import Final
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.quality import QUALITY, BoxCounts, Findings, Quality, Unmeasured, Verdict
 
-#: A detector is poor if its AP50 on the test pictures, or its F1 score at its threshold, is below this.
+#: A detector is poor if its AP50 on the test images, or its F1 score at its threshold, is below this.
 POOR: Final = 0.5
-#: It fails on its training pictures if its AP50 on them is below this.
+#: It fails on its training images if its AP50 on them is below this.
 FITTED: Final = 0.75
 #: The built-in task, and its largest model.
 TASK, LARGEST = "detection", "mobilenet-large"
 TESTED_BY: Final = {"cloud": "", "devices": " of devices", "sites": " of sites"}
 CHOSEN_ON: Final = {
-    "validation": "the threshold was chosen on other pictures",
-    "test": "the threshold was chosen on the same pictures, so this is a little optimistic",
+    "validation": "the threshold was chosen on other images",
+    "test": "the threshold was chosen on the same images, so this is a little optimistic",
     "base": "the threshold is that of the base version",
     "nothing": "the threshold is the default",
 }
@@ -33,7 +33,7 @@ def verdict_of(
     if quality is None and "ap50" not in metrics:
         return None
     if quality is not None and not quality.test.objects:
-        summary = "The test pictures have no objects, so they do not show how good the detector is."
+        summary = "The test images have no objects, so they do not show how good the detector is."
         training = _on_training(quality.training, quality.unmeasured, is_poor=False)
         return Verdict(is_poor=False, summary=summary, training=training, advice=None, warning=None, quality=quality)
     if quality is None:
@@ -43,7 +43,7 @@ def verdict_of(
     else:
         test = quality.test
         is_poor, result = min(test.ap50, test.f1) < POOR, f"it {_result(test)}"
-        pictures = _counted(test.pictures, "test picture") + TESTED_BY[quality.tested_by]
+        pictures = _counted(test.pictures, "test image") + TESTED_BY[quality.tested_by]
         summary = (
             f"At the threshold {quality.min_score:g} {result}. That is on {pictures}; {CHOSEN_ON[quality.chosen_on]}."
         )
@@ -99,20 +99,20 @@ def _result(findings: Findings) -> str:
 def _on_training(training: Findings | None, unmeasured: Unmeasured | None, *, is_poor: bool) -> str:
     if training is None or not training.objects:
         why = UNMEASURED[unmeasured or "earlier"] if training is None else "those of the sample have no objects"
-        return f"It was not measured on its training pictures, because {why}."
+        return f"It was not measured on its training images, because {why}."
     result = f"{training.pictures:,} of them it {_result(training)}."
     if not is_poor:
-        return f"On {training.pictures:,} of its training pictures it {_result(training)}."
+        return f"On {training.pictures:,} of its training images it {_result(training)}."
     if training.ap50 < FITTED:
-        return f"It fails on its training pictures, too: on {result}"
-    return f"It does well on its training pictures: on {result}"
+        return f"It fails on its training images, too: on {result}"
+    return f"It does well on its training images: on {result}"
 
 
 def _advice(quality: Quality | None, passes: str) -> str:
     if quality is not None and quality.test.ap50 >= POOR and quality.chosen_on in ("base", "nothing"):
         return (
             "Its AP50 is good enough, so the threshold does not suit it. Try another one (`--min-score` when you detect). A training or "
-            "a run without privacy chooses it on validation pictures."
+            "a run without privacy chooses it on validation images."
         )
     stronger = f"more {passes} (`--{passes}`)"
     if quality is None or quality.task != TASK:
@@ -120,15 +120,15 @@ def _advice(quality: Quality | None, passes: str) -> str:
     elif quality.model != LARGEST:
         stronger = f"the larger model (import or build with `--model {LARGEST}`) and {stronger}"
     labels = "check that every object has a label, with the right class and a tight box"
-    pictures = "more and more varied pictures, like those on which it fails"
+    pictures = "more and more varied images, like those on which it fails"
     training = None if quality is None else quality.training
     if training is None or not training.objects:
         return f"Try {stronger} first, and {labels}. If that does not help, add {pictures}."
     if training.ap50 < FITTED:
-        return f"More pictures will not help yet. Try {stronger}, and {labels}."
+        return f"More images will not help yet. Try {stronger}, and {labels}."
     return (
-        f"More {passes} will not help. Add {pictures}, and check that the test pictures are labelled in the same way as the training "
-        "pictures."
+        f"More {passes} will not help. Add {pictures}, and check that the test images are labelled in the same way as the training "
+        "images."
     )
 
 

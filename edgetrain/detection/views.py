@@ -1,4 +1,4 @@
-"""Random views of a detector's training pictures: other sizes, positions and colours, and mosaics of four pictures.
+"""Random views of a detector's training images: other sizes, positions and colours, and mosaics of four images.
 
 Mosaics are from Bochkovskiy et al., "YOLOv4" (2020), section 3.4. The same random numbers give the same view.
 """
@@ -16,7 +16,7 @@ Float64 = npt.NDArray[np.float64]
 #: Left, top, right and bottom, in pixels of a view.
 Region = tuple[int, int, int, int]
 
-#: Pixel value outside the pictures.
+#: Pixel value outside the images.
 OUTSIDE: Final = 114
 #: The fraction of views that are mosaics, and the range of their middle, as fractions of a side.
 MOSAIC_SHARE: Final = 0.5
@@ -24,7 +24,7 @@ MOSAIC_MIDDLE: Final = (0.3125, 0.6875)
 
 
 class View(NamedTuple):
-    """A picture uint8 [height, width, 3], and its objects float32 [most, 6] (`edgetrain.detection.centres`)."""
+    """An image uint8 [height, width, 3], and its objects float32 [most, 6] (`edgetrain.detection.centres`)."""
 
     picture: Array
     objects: Array
@@ -34,7 +34,7 @@ class View(NamedTuple):
 class Strength:
     """The settings of an augmentation.
 
-    `place` draws the edges of the whole picture, from its width and height and the region that shows it. `colours` draws a matrix [3, 4]
+    `place` draws the edges of the whole image, from its width and height and the region that shows it. `colours` draws a matrix [3, 4]
     that is applied to (red, green, blue, 1). An object loses its box unless more than `least_share` of it is seen.
     """
 
@@ -44,7 +44,7 @@ class Strength:
 
 
 def _anywhere(rng: np.random.Generator, sides: Float64, region: Region) -> Float64:
-    """Zoom and stretch the picture, and shift it as far as it still covers the region, or lies inside it."""
+    """Zoom and stretch the image, and shift it as far as it still covers the region, or lies inside it."""
     zoom, stretch = math.exp(rng.uniform(math.log(0.55), math.log(1.7))), math.exp(rng.uniform(-0.2, 0.2))
     size = sides * (zoom * stretch, zoom / stretch)
     corner = region[:2] + rng.random(2) * (np.subtract(region[2:], region[:2]) - size)
@@ -52,7 +52,7 @@ def _anywhere(rng: np.random.Generator, sides: Float64, region: Region) -> Float
 
 
 def _near_middle(rng: np.random.Generator, sides: Float64, _region: Region) -> Float64:
-    """Show a window with 0.75 to 1.25 times the picture's sides, up to 0.12 of them off its middle."""
+    """Show a window with 0.75 to 1.25 times the image's sides, up to 0.12 of them off its middle."""
     window = rng.uniform(0.75, 1.25)
     corner = (0.5 - rng.uniform(0.38, 0.62, 2) / window) * sides
     return np.concatenate([corner, corner + sides / window])
@@ -79,7 +79,7 @@ GENTLE: Final = Strength(_near_middle, _lit, least_share=0.6)
 class Views:
     """The views of `pictures` [n, height, width, 3], with pixels from 0 to 255, and their `objects` [n, most, 6].
 
-    With `mirror`, half of the pictures are flipped horizontally. `partners` are the rows that a mosaic may add to a picture; without any
+    With `mirror`, half of the images are flipped horizontally. `partners` are the rows that a mosaic may add to an image; without any
     there are no mosaics, and a view depends on one example only.
     """
 
@@ -134,7 +134,7 @@ class Views:
 
 @dataclass(frozen=True)
 class _Piece:
-    """The `window` [2, 2] of a picture, by its corners in pixels, as it is `shown` in a view, with its `objects` there."""
+    """The `window` [2, 2] of an image, by its corners in pixels, as it is `shown` in a view, with its `objects` there."""
 
     picture: Array
     window: Float64
@@ -171,5 +171,5 @@ def _moved(objects: Array, window: Float64, least_share: float) -> Float64:
 
 
 def stacked(views: Sequence[View]) -> tuple[Array, Array]:
-    """Return the pictures and the objects of some views as two arrays."""
+    """Return the images and the objects of some views as two arrays."""
     return np.stack([view.picture for view in views]), np.stack([view.objects for view in views])

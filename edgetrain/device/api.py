@@ -119,7 +119,7 @@ class DeviceApi:
         _done(self._call("POST", "/device/reports", report.model_dump_json().encode(), JSON | RUNS_ANY_MODEL))
 
     def feedback(self, sighting: Sighting, picture: bytes) -> None:
-        """Send a picture with its detections. Raises as `model` does."""
+        """Send an image with its detections. Raises as `model` does."""
         body = {
             "file": base64.b64encode(picture).decode(),
             "task": sighting.task,

@@ -23,13 +23,13 @@ from edgetrain.errors import ApiUnavailable, InputInvalid, PictureInvalid, Usage
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.refusals import not_taken
 
-#: A stream without a picture for this many seconds has stalled.
+#: A stream without an image for this many seconds has stalled.
 STALL_SECONDS: Final = 10.0
 #: Seconds before the first and, at most, before later attempts to reconnect.
 RECONNECT_SECONDS: Final = (0.25, 5.0)
 #: Seconds before a message is repeated.
 REPEAT_SECONDS: Final = 60.0
-#: Decoding begins this many times its usual duration before the model needs the picture.
+#: Decoding begins this many times its usual duration before the model needs the image.
 LEAD: Final = 2.0
 
 #: Requests a camera's URL, and yields its bytes; raises `ApiUnavailable` if none arrive for the given seconds.
@@ -37,7 +37,7 @@ Feed = Callable[[float], Generator[bytes, None, None]]
 
 
 class Camera(Source):
-    """A live source. With `fps`, it yields at most that many pictures a second. `clock` must be monotonic."""
+    """A live source. With `fps`, it yields at most that many images a second. `clock` must be monotonic."""
 
     is_live = True
 
@@ -51,7 +51,7 @@ class Camera(Source):
         #: What ended a thread; `read` raises it.
         self._failure: Exception | None = None
         self._frames, self._shape = 0, (0, 0)
-        #: When `fps` allows the next picture, and when the model will probably be ready for it.
+        #: When `fps` allows the next image, and when the model will probably be ready for it.
         self._allowed_at = self._needed_at = -math.inf
         self._decoding_seconds = self._answering_seconds = 0.0
         self._threads: list[threading.Thread] = []
@@ -64,9 +64,9 @@ class Camera(Source):
     # --- the model's thread
 
     def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
-        """See `Source`. It yields one picture at most; if `is_last`, it waits for it."""
+        """See `Source`. It yields one image at most; if `is_last`, it waits for it."""
         if predictor.interface.takes != "pictures":
-            raise UsageError(f"--camera is given, but {not_taken(predictor.interface, 'pictures')}")
+            raise UsageError(f"--camera is given, but {not_taken(predictor.interface, 'images')}")
         with self._changed:
             self._shape, self._needed_at = (predictor.interface.shape[0], predictor.interface.shape[1]), -math.inf
             self._start(is_once=is_last)
@@ -187,7 +187,7 @@ class Camera(Source):
 
 
 class HttpCamera(Camera):
-    """A camera that answers a GET request with an MJPEG stream, or with its current picture."""
+    """A camera that answers a GET request with an MJPEG stream, or with its current image."""
 
     def __init__(self, url: str, feed: Feed, fps: float | None, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__("camera", fps, clock)
@@ -211,12 +211,12 @@ class HttpCamera(Camera):
                 return
 
     def _is_wanted(self) -> bool:
-        """Wait until another picture is wanted, so that no snapshot is requested in vain."""
+        """Wait until another image is wanted, so that no snapshot is requested in vain."""
         with self._changed:
             return self._wait_until(lambda: self._allowed_at if self._newest is None else math.inf)
 
     def _request(self, seconds: float) -> None:
-        """Receive the pictures of one answer. Raise `ApiUnavailable` if it fails, stalls, or has none."""
+        """Receive the images of one answer. Raise `ApiUnavailable` if it fails, stalls, or has none."""
         frames, before, last, start = Frames(), self._frames, self._clock(), b""
         with closing(self._feed(seconds)) as pieces:
             for piece in pieces:

@@ -1,4 +1,4 @@
-"""Choose which pictures a device sends: it sees many, and few are useful for training."""
+"""Choose which images a device sends: it sees many, and few are useful for training."""
 
 import re
 from dataclasses import dataclass, field, replace
@@ -11,9 +11,9 @@ from edgetrain.errors import UsageError
 
 @dataclass(frozen=True)
 class Choice:
-    """Selects each `every`-th picture (0: none), and with `doubtful` also those with a doubtful detection.
+    """Selects each `every`-th image (0: none), and with `doubtful` also those with a doubtful detection.
 
-    At least `pause` seconds pass between two selected pictures: a camera with a fixed view sees the same doubtful object again and again.
+    At least `pause` seconds pass between two selected images: a camera with a fixed view sees the same doubtful object again and again.
     """
 
     every: int = 0
@@ -24,7 +24,7 @@ class Choice:
 
     @classmethod
     def of(cls, text: str | None, *, keeps: bool = False) -> Self:
-        """Parse `doubtful`, `all`, `none`, or a number n for each n-th picture. The default is `doubtful`, or `none` if the device `keeps`.
+        """Parse `doubtful`, `all`, `none`, or a number n for each n-th image. The default is `doubtful`, or `none` if the device `keeps`.
 
         Raises:
             UsageError: it is none of these.
@@ -33,10 +33,10 @@ class Choice:
         if text is None or text in named:
             return replace(named[text or ("none" if keeps else "doubtful")], given=text)
         if not re.fullmatch(r"[1-9][0-9]{0,8}", text):
-            raise UsageError(f"--send is {text!r}: expected doubtful, all, none, or a number n for every n-th picture")
+            raise UsageError(f"--send is {text!r}: expected doubtful, all, none, or a number n for every n-th image")
         return cls(every=int(text), given=text)
 
     def takes(self, number: int, doubtful: tuple[Detection, ...]) -> bool:
-        """Return whether to send the picture with this number (from 1) and these doubtful detections."""
+        """Return whether to send the image with this number (from 1) and these doubtful detections."""
         by_number = self.every > 0 and number % self.every == 0
         return by_number or (self.doubtful and bool(doubtful))

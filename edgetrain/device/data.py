@@ -23,7 +23,7 @@ from edgetrain.text.printable import shortened
 from edgetrain.text.remarks import Remarks
 
 OWNER: Final = "device"
-#: Pictures are in memory twice while some are held out, or their folder is read again.
+#: Images are in memory twice while some are held out, or their folder is read again.
 COPIES: Final = 2
 #: Endings of files that are most likely meant for our own readers.
 USUAL: Final = (".npz", ".csv")
@@ -35,7 +35,7 @@ def as_in_a_policy(name: str, value: str) -> str:
 
 
 class DataFolder:
-    """The examples in a folder. `refresh` reads the files again if one has changed, and decodes only the pictures that are new.
+    """The examples in a folder. `refresh` reads the files again if one has changed, and decodes only the images that are new.
 
     The task is known only when there is work. Until then the files are checked and counted as far as that is possible without it.
     If it `may_be_own`, a trainer whose `read` takes any files, they are not opened before.
@@ -164,11 +164,11 @@ class DataFolder:
         return read
 
     def _check_room(self, folder: Folder, spec: TaskSpec) -> None:
-        """Refuse a detector's pictures before they are decoded, if the system would end the program for them."""
+        """Refuse a detector's images before they are decoded, if the system would end the program for them."""
         most = usable_memory() // (COPIES * spec.x.size)
         if spec.kind == "detection" and len(folder.pictures) > most:
             raise DataFileInvalid(
-                f"{self._path} has {len(folder.pictures):,} pictures: expected at most {most:,}, which fit into this device's memory "
+                f"{self._path} has {len(folder.pictures):,} images: expected at most {most:,}, which fit into this device's memory "
                 f"for model {spec.model}; move some to another folder"
             )
 
@@ -189,7 +189,7 @@ class DataFolder:
                 for _, table in folder.tables.read(replace(folder.options.tables.reading, totals="keep"), remarks)
             )
             if not count:
-                lack = f"{folder.path} has no examples to train on: expected a table with rows, or pictures with labels"
+                lack = f"{folder.path} has no examples to train on: expected a table with rows, or images with labels"
                 raise DataFileInvalid(". ".join([lack, *remarks.sentences()]))
             return count
         if found[0] in BOXES:  # which of them have annotations depends on the task's classes

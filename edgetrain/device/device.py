@@ -24,7 +24,7 @@ from edgetrain.prediction.predictor import Inputs, Predictor
 
 @dataclass(frozen=True)
 class Seen:
-    """Answers, the version that gave them, and the doubtful detections in the first picture, reported or not."""
+    """Answers, the version that gave them, and the doubtful detections in the first image, reported or not."""
 
     version: int
     answers: Answers
@@ -32,7 +32,7 @@ class Seen:
 
     @property
     def detections(self) -> tuple[Detection, ...]:
-        """Return the objects in the first picture; none if the model is not a detector."""
+        """Return the objects in the first image; none if the model is not a detector."""
         return self.answers.detections[0] if self.answers.detections else ()
 
 
@@ -51,7 +51,7 @@ class Device:
         clock: Callable[[], float],
         keeper: Keeper | None = None,
     ) -> None:
-        """`say` receives messages for people, and `keeper` a detector's pictures."""
+        """`say` receives messages for people, and `keeper` a detector's images."""
         self._keeper = keeper
         self.task, self.models, self.queue = task, models, queue
         self._api, self._choice, self._say, self._clock = api, choice, say, clock
@@ -67,7 +67,7 @@ class Device:
         """Return the predictor of the running version, if there is one.
 
         Raises:
-            UsageError: pictures should be sent or kept, but it is not a detector.
+            UsageError: images should be sent or kept, but it is not a detector.
         """
         running = self.models.running
         if running is not None and running.predictor.detector is None and self._choice.given not in {None, "none"}:
@@ -76,12 +76,12 @@ class Device:
             )
         if running is not None and running.predictor.detector is None and self._keeper is not None:
             raise UsageError(
-                f"--keep stores a detector's doubtful pictures, but task {self.task} is not one: leave out --keep"
+                f"--keep stores a detector's doubtful images, but task {self.task} is not one: leave out --keep"
             )
         return None if running is None else running.predictor
 
     def predict(self, inputs: Inputs) -> Seen | None:
-        """Answer rows, arrays or pictures; return None while no version runs.
+        """Answer rows, arrays or images; return None while no version runs.
 
         Raises:
             InputInvalid: an instance is invalid.
@@ -98,12 +98,12 @@ class Device:
         return Seen(*answer)
 
     def look(self, body: bytes, rgb: Rgb | None = None) -> Seen | None:
-        """Answer a JPEG or PNG of any size as `predict` does. A detector's pictures that are useful for training are kept or queued.
+        """Answer a JPEG or PNG of any size as `predict` does. A detector's images that are useful for training are kept or queued.
 
-        `rgb` is the picture as the model takes it, if it is decoded already.
+        `rgb` is the image as the model takes it, if it is decoded already.
 
         Raises:
-            PictureInvalid: it is not a valid picture.
+            PictureInvalid: it is not a valid image.
         """
         rgb = read_photograph(body) if rgb is None else rgb
         seen = self.predict([rgb])
@@ -132,7 +132,7 @@ class Device:
     # --- synchronisation with the API
 
     def sync(self, every: float | None = None) -> None:
-        """Follow the roll-out, report the state, and send queued pictures, even if a version's file cannot be downloaded.
+        """Follow the roll-out, report the state, and send queued images, even if a version's file cannot be downloaded.
 
         `every` is the polling interval of a caller that follows `requested_pause`.
 
@@ -159,7 +159,7 @@ class Device:
             raise missing
 
     def send_news(self) -> None:
-        """Report a changed state and send queued pictures, without a poll. Raises as `sync` does."""
+        """Report a changed state and send queued images, without a poll. Raises as `sync` does."""
         self._report(math.inf)
         self._send()
 
@@ -188,5 +188,5 @@ class Device:
             try:
                 self._api.feedback(sighting, picture)
             except ApiRefused as error:  # a retry would be refused too
-                self._say(f"the API rejected the picture of {sighting.seen_at}: {error}")
+                self._say(f"the API rejected the image of {sighting.seen_at}: {error}")
             self.queue.done(path)

@@ -27,7 +27,7 @@ class Doubts:
         return cls(score if isinstance(score, int | float) else None)
 
     def answer(self, predictor: Predictor, inputs: Inputs) -> tuple[Answers, tuple[Detection, ...]]:
-        """Return the usual answers, and the doubtful detections in the first picture, which may be too weak to be among them.
+        """Return the usual answers, and the doubtful detections in the first image, which may be too weak to be among them.
 
         Raises as `Predictor.predict` does.
         """

@@ -52,7 +52,7 @@ class CameraUrl:
             )
             try:
                 if reply.status != 200:
-                    remedy = REMEDIES.get(reply.status, "expected 200, with a picture or an MJPEG stream")
+                    remedy = REMEDIES.get(reply.status, "expected 200, with an image or an MJPEG stream")
                     raise ApiUnavailable(f"{camera} returned status {reply.status}: {remedy}")
                 while piece := reply.read1(PIECE_BYTES, decode_content=True):
                     yield piece

@@ -24,7 +24,7 @@ from edgetrain.errors import PictureInvalid
 #: After a JPEG's first marker comes one of a header: rubbish rarely has both.
 START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.escape(SIGNATURES[PNG]))
 START_BYTES: Final = len(SIGNATURES[PNG])
-#: The number of pictures in a file of the Multi-Picture Format, in both byte orders. Phones append previews and gain maps like this.
+#: The number of images in a file of the Multi-Picture Format, in both byte orders. Phones append previews and gain maps like this.
 PICTURES_IN_FILE: Final = re.compile(
     rb"\xff\xe2..MPF\0.{,64}?(?:\x01\xb0\x04\0\x01\0\0\0(.)\0\0\0|\xb0\x01\0\x04\0\0\0\x01\0\0\0(.))", re.DOTALL
 )
@@ -32,24 +32,24 @@ Frame = bytes | PictureInvalid
 
 
 class TornError(Exception):
-    """The picture is not continued here."""
+    """The image is not continued here."""
 
 
 class Frames:
-    """One stream, which arrives in pieces. Only the unfinished picture is kept."""
+    """One stream, which arrives in pieces. Only the unfinished image is kept."""
 
     def __init__(self, largest: int = limits.PHOTOGRAPH_BYTES) -> None:
-        """A picture with more than `largest` bytes is given up."""
+        """An image with more than `largest` bytes is given up."""
         self._largest, self._bytes = largest, bytearray()
-        #: Further pictures that belong to the last file.
+        #: Further images that belong to the last file.
         self._attached = 0
         self._is_first = True
         self._drop(0)
 
     def _drop(self, count: int) -> None:
-        """Forget the first bytes, and look for a new picture."""
+        """Forget the first bytes, and look for a new image."""
         del self._bytes[:count]
-        #: Where the picture's next part is expected (0: none has begun), and where the next picture may begin if it is not there.
+        #: Where the image's next part is expected (0: none has begun), and where the next image may begin if it is not there.
         self._at, self._sure = 0, 1
         self._has_size = self._in_scan = False
         self._pictures = 1
@@ -66,7 +66,7 @@ class Frames:
             if is_whole:
                 yield from self._complete()
             elif len(self._bytes) > self._largest:
-                yield from self._give_up(PictureInvalid(f"the picture has more than {self._largest:,} bytes"))
+                yield from self._give_up(PictureInvalid(f"the image has more than {self._largest:,} bytes"))
             elif not is_last:
                 return
             elif self._is_first and self._in_scan:  # a single file may lack its last marker: the decoder decides
@@ -76,7 +76,7 @@ class Frames:
                 yield from self._give_up(damaged("it ends too early"))
 
     def _begins(self) -> bool:
-        """Skip to the next picture, and return whether there is one."""
+        """Skip to the next image, and return whether there is one."""
         start = START.search(self._bytes)
         if start is None:
             del self._bytes[:-START_BYTES]
@@ -95,7 +95,7 @@ class Frames:
             yield body
 
     def _give_up(self, error: PictureInvalid) -> Iterator[PictureInvalid]:
-        """Yield the error, unless the bytes only began like a picture."""
+        """Yield the error, unless the bytes only began like an image."""
         was_picture = self._has_size
         self._drop(self._sure)
         if was_picture:

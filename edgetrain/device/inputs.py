@@ -16,7 +16,7 @@ LOOK_SECONDS: Final = 1.0
 
 @dataclass(frozen=True)
 class Picture:
-    """A picture's name for display, and its file's bytes.
+    """An image's name for display, and its file's bytes.
 
     One of a stream has its number (from 1) as `frame`. One of a live camera also has the `time` of its arrival, and is decoded.
     """

@@ -1,4 +1,4 @@
-"""Keep doubtful pictures on the device for their owner to correct: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`.
+"""Keep doubtful images on the device for their owner to correct: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`.
 
 This is YOLO's layout. The folder belongs to the owner: no visible file in it is ever changed or deleted.
 """
@@ -31,9 +31,9 @@ MEGABYTE: Final = 1_000_000
 
 @dataclass(frozen=True)
 class KeepOptions:
-    """The `folder` for doubtful pictures, and the `megabytes` that its files may have.
+    """The `folder` for doubtful images, and the `megabytes` that its files may have.
 
-    `source` is the file or folder that the pictures come from; None: they are the frames of a live camera.
+    `source` is the file or folder that the images come from; None: they are the frames of a live camera.
     """
 
     folder: Path
@@ -54,17 +54,17 @@ class KeepOptions:
         if megabytes is not None and not megabytes > 0:
             raise UsageError(f"--keep-mb is {megabytes:g}: expected a positive number of megabytes")
         if source is None:
-            raise UsageError("--keep is given without pictures: expected --camera or --input, too")
+            raise UsageError("--keep is given without images: expected --camera or --input, too")
         folder, path = folder.expanduser().resolve(), Path(os.path.expanduser(source))  # noqa: PTH111  # it may be a URL
         if not os.path.exists(path):  # noqa: PTH110  # a URL may be too long for a path
             return cls(folder, megabytes or cls.megabytes)
         if path.resolve() == folder:
-            raise UsageError(f"--keep is {folder}, from which the pictures are read: expected another folder")
+            raise UsageError(f"--keep is {folder}, from which the images are read: expected another folder")
         return cls(folder, megabytes or cls.megabytes, path)
 
 
 class Keeper:
-    """Writes doubtful pictures into the folder of `KeepOptions`. Only one process may use a folder."""
+    """Writes doubtful images into the folder of `KeepOptions`. Only one process may use a folder."""
 
     def __init__(
         self,
@@ -98,7 +98,7 @@ class Keeper:
         doubtful: Sequence[Detection],
         labels: Sequence[str],
     ) -> None:
-        """Keep a picture's file, whose upright pixels are `rgb`, if one of its `doubtful` detections is new.
+        """Keep an image's file, whose upright pixels are `rgb`, if one of its `doubtful` detections is new.
 
         Both these and the reported `detections` are proposed: a wrong box is deleted faster than a missing one is drawn.
 
@@ -114,18 +114,18 @@ class Keeper:
         try:
             self._store(scale(body), "".join(map(_line_of, dict.fromkeys([*detections, *doubtful]))).encode(), labels)
         except PictureInvalid as error:
-            self._hindered(f"a doubtful picture is not kept: {error}")
+            self._hindered(f"a doubtful image is not kept: {error}")
         except UsageError as error:
-            self._hindered(f"doubtful pictures are not kept: {error}")
+            self._hindered(f"doubtful images are not kept: {error}")
         except OSError as error:
             self._hindered(
-                f"doubtful pictures are not kept: {self._folder} cannot be written ({error.strerror or error})"
+                f"doubtful images are not kept: {self._folder} cannot be written ({error.strerror or error})"
             )
         else:
             self._scenes.add(sights)
             if self._obstacle:
                 self._obstacle = ""
-                self._say(f"doubtful pictures are kept in {self._folder} again")
+                self._say(f"doubtful images are kept in {self._folder} again")
 
     def _pause(self, seconds: float) -> None:
         """Skip the next frames of a live camera. Files are all looked at, however fast they are read."""
@@ -138,7 +138,7 @@ class Keeper:
             self._say(obstacle)
 
     def _store(self, picture: bytes, boxes: bytes, labels: Sequence[str]) -> None:
-        """Write a picture after its labels, because a picture without them would count as one without objects."""
+        """Write an image after its labels, because an image without them would count as one without objects."""
         self._folder.mkdir(exist_ok=True)  # the owner may have moved all of it
         name = f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}"
         files = {**self._classes(labels), f"{name}.txt": boxes, f"{name}.jpg": picture}
@@ -166,7 +166,7 @@ class Keeper:
             return {CLASSES_FILE: "".join(f"{name}\n" for name in names).encode()}
         if [*map(plain, there[: len(names)])] != [*map(plain, names)]:
             raise UsageError(
-                f"{path} does not begin with the model's classes ({listed(names)}): move it and its pictures to another folder"
+                f"{path} does not begin with the model's classes ({listed(names)}): move it and its images to another folder"
             )
         return {}
 
@@ -177,7 +177,7 @@ class Keeper:
                     size += entry.stat().st_size if entry.is_file() else 0
         if size > self._options.megabytes * MEGABYTE:
             raise UsageError(
-                f"{self._folder} has reached its limit of {self._options.megabytes:g} MB: move or delete pictures, or raise --keep-mb"
+                f"{self._folder} has reached its limit of {self._options.megabytes:g} MB: move or delete images, or raise --keep-mb"
             )
         if shutil.disk_usage(self._folder).free < limits.DEVICE_KEEP_FREE_MEGABYTES * MEGABYTE:
             raise UsageError(
@@ -187,6 +187,6 @@ class Keeper:
 
 
 def _line_of(one: Detection) -> str:
-    """Return YOLO's line: the class, and the box's centre, width and height as fractions of the picture."""
+    """Return YOLO's line: the class, and the box's centre, width and height as fractions of the image."""
     box = ((one.xmin + one.xmax) / 2, (one.ymin + one.ymax) / 2, one.xmax - one.xmin, one.ymax - one.ymin)
     return f"{one.label} {' '.join(f'{number:.{DIGITS}f}' for number in box)}\n"

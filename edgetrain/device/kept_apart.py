@@ -19,7 +19,7 @@ REASON: Final = "the model would learn from boxes that nobody has corrected"
 
 
 def mark(kept: Path, disk: Disk) -> None:
-    """Mark a folder as one that receives uncorrected pictures.
+    """Mark a folder as one that receives uncorrected images.
 
     Raises:
         OSError: it cannot be written.
@@ -55,7 +55,7 @@ def claim_for_training(data: Path, training: Path, disk: Disk) -> None:
         if MARK in files and _noted(folder / MARK) == folder:
             raise UsageError(
                 f"the training data {data} include {folder}, the folder of `device run --keep`: {REASON}. Move the corrected "
-                f"pictures to a separate folder, and train on that; if nothing is kept there any more, delete {folder / MARK}"
+                f"images to a separate folder, and train on that; if nothing is kept there any more, delete {folder / MARK}"
             )
     with suppress(OSError):  # on a full disk the mark still protects the next start
         _note(training / DATA_NOTE, data, disk)

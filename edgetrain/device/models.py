@@ -22,6 +22,7 @@ from edgetrain.device.state import State, StateFile, Trial
 from edgetrain.errors import EdgetrainError, InputInvalid, ModelDiverged, ReleaseRefused, SelfTestFailed
 from edgetrain.prediction.answers import Answers
 from edgetrain.prediction.predictor import Inputs, Predictor
+from edgetrain.prediction.refusals import taken_in_words
 from edgetrain.support.memory import usable_memory
 from edgetrain.support.p256 import PublicKey
 
@@ -44,7 +45,7 @@ class Running:
     doubts: Doubts
 
     def answer(self, inputs: Inputs) -> tuple[int, Answers, tuple[Detection, ...]]:
-        """Return the version, its answers, and the doubtful detections in the first picture.
+        """Return the version, its answers, and the doubtful detections in the first image.
 
         Raises:
             InputInvalid: an instance is invalid.
@@ -145,7 +146,7 @@ class Models:
     # --- predictions
 
     def predict(self, inputs: Inputs) -> tuple[int, Answers, tuple[Detection, ...]] | None:
-        """Return the running version, its answers, and the doubtful detections in the first picture; None if no version runs.
+        """Return the running version, its answers, and the doubtful detections in the first image; None if no version runs.
 
         Raises:
             InputInvalid: an instance is invalid. That never counts against the version.
@@ -187,7 +188,9 @@ class Models:
                 return
             self._errors += 1
             if self._errors >= limits.DEVICE_ERRORS_IN_ROW:
-                self._fall_back(f"{self._errors} {running.predictor.interface.takes} in a row failed: {reason}")
+                self._fall_back(
+                    f"{self._errors} {taken_in_words(running.predictor.interface)} in a row failed: {reason}"
+                )
 
     # --- falling back
 

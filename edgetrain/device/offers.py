@@ -100,7 +100,7 @@ def _check_memory(manifest: Manifest, memory: int) -> None:
     if isinstance(needed, int) and needed * limits.MIB > memory:
         raise ReleaseRefused(
             f"it is too large for this device: it needs {needed:,} MB of memory, and the device has "
-            f"{memory // limits.MIB:,} MB; send pictures to the API instead (`edgetrain detect`)"
+            f"{memory // limits.MIB:,} MB; send images to the API instead (`edgetrain detect`)"
         )
 
 

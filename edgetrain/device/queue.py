@@ -1,4 +1,4 @@
-"""Queue pictures on the device's disk until they can be sent: one file each. If there are too many, the oldest are dropped."""
+"""Queue images on the device's disk until they can be sent: one file each. If there are too many, the oldest are dropped."""
 
 import json
 import time
@@ -17,13 +17,13 @@ ENDING: Final = ".picture"
 
 
 class Sighting(Contract):
-    """A picture that is useful for training, with its detections."""
+    """An image that is useful for training, with its detections."""
 
     id: Identifier
     task: Identifier
     version: int = Field(ge=1)
     objects: tuple[tuple[int, float, float, float, float], ...] = Field(
-        description="Rows [class, xmin, ymin, xmax, ymax]; shares of the upright picture."
+        description="Rows [class, xmin, ymin, xmax, ymax]; shares of the upright image."
     )
     seen_at: str
 
@@ -37,7 +37,7 @@ class Sighting(Contract):
 
 
 class Queue:
-    """Queued pictures, oldest first. One thread may add while another sends."""
+    """Queued images, oldest first. One thread may add while another sends."""
 
     def __init__(
         self,
@@ -48,19 +48,19 @@ class Queue:
         size: int = limits.DEVICE_QUEUE_BYTES,
         clock: Callable[[], int] = time.time_ns,
     ) -> None:
-        """Keep at most `pictures` pictures with at most `size` bytes in total."""
+        """Keep at most `pictures` images with at most `size` bytes in total."""
         self._folder, self._disk, self._most, self._size, self._clock = folder, disk, pictures, size, clock
         folder.mkdir(parents=True, exist_ok=True)
         for left in folder.glob(f"*{UNFINISHED}"):
             disk.remove(left)
-        #: Number of dropped pictures.
+        #: Number of dropped images.
         self.dropped = 0
 
     def __len__(self) -> int:
         return len(self._waiting())
 
     def add(self, sighting: Sighting, picture: bytes) -> None:
-        """Queue a picture. The oldest ones are dropped to make room; if the disk is still full, the new one is dropped."""
+        """Queue an image. The oldest ones are dropped to make room; if the disk is still full, the new one is dropped."""
         body = sighting.model_dump_json().encode() + b"\n" + picture
         name = f"{self._clock():020d}-{sighting.id}{ENDING}"
         self._make_room(len(body))
@@ -77,7 +77,7 @@ class Queue:
                 return
 
     def waiting(self) -> Iterator[tuple[Path, Sighting, bytes]]:
-        """Yield the queued pictures, oldest first, each with its file for `done`. Damaged files are removed."""
+        """Yield the queued images, oldest first, each with its file for `done`. Damaged files are removed."""
         for path in self._waiting():
             try:
                 head, _, picture = path.read_bytes().partition(b"\n")
@@ -91,7 +91,7 @@ class Queue:
             yield path, sighting, picture
 
     def done(self, path: Path) -> None:
-        """Remove a picture that was sent or refused."""
+        """Remove an image that was sent or refused."""
         self._disk.remove(path)
 
     def _make_room(self, size: int) -> None:

@@ -134,7 +134,7 @@ class Runner:
         self._stopped.set()
 
     def turn(self) -> float:
-        """Synchronise, and return the seconds until the next turn. During a requested pause, only news and pictures are sent."""
+        """Synchronise, and return the seconds until the next turn. During a requested pause, only news and images are sent."""
         if self._clock() < self._poll_at:
             answered = self._answers(self._device.send_news)
         else:

@@ -1,4 +1,4 @@
-"""Remember what kept pictures were doubtful about, so that a camera with a fixed view does not keep one scene again and again.
+"""Remember what kept images were doubtful about, so that a camera with a fixed view does not keep one scene again and again.
 
 A sight is a box with a tiny copy of what is in it. Only the boxes count, so a clock or a passing car elsewhere makes no new scene.
 """
@@ -33,7 +33,7 @@ Sights = npt.NDArray[Any]
 
 
 def sights_of(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
-    """Return the sights of detections in an upright picture."""
+    """Return the sights of detections in an upright image."""
     image, sights = Image.fromarray(rgb), np.zeros(len(detections), SIGHT)
     for sight, one in zip(sights, detections, strict=True):
         place = (one.xmin * image.width, one.ymin * image.height, one.xmax * image.width, one.ymax * image.height)
@@ -43,7 +43,7 @@ def sights_of(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
 
 
 class Scenes:
-    """The sights of the last kept pictures, one file for each. They outlast a restart, and the pictures' move to another folder."""
+    """The sights of the last kept images, one file for each. They outlast a restart, and the images' move to another folder."""
 
     def __init__(self, folder: Path, disk: Disk, most: int = limits.DEVICE_KEEP_SCENES) -> None:
         self._folder, self._disk, self._most = folder, disk, most
@@ -57,7 +57,7 @@ class Scenes:
         self._known = self._joined()
 
     def has_all(self, sights: Sights) -> bool:
-        """Return whether each of the sights is the same as one in a kept picture."""
+        """Return whether each of the sights is the same as one in a kept image."""
         near = overlaps(sights["box"], self._known["box"]) >= SAME_PLACE
         return all(
             (((_patterns(self._known["pixels"][places]) - pattern) ** 2).mean(1) / 2 < SAME_LOOK).any()
@@ -65,7 +65,7 @@ class Scenes:
         )
 
     def add(self, sights: Sights) -> None:
-        """Remember the sights of a kept picture, and forget those of the oldest if there are too many."""
+        """Remember the sights of a kept image, and forget those of the oldest if there are too many."""
         path = self._folder / f"{time.time_ns():020d}"
         self._scenes.append((path, sights))
         with suppress(OSError):  # on a full disk they are remembered until the program ends

@@ -133,7 +133,7 @@ class Files(Source):
         self.has_ended = not self._is_watched
 
     def _unread_pictures(self) -> Iterator[InputInvalid]:
-        """Yield an error if the folder has videos or pictures of a format that is not read."""
+        """Yield an error if the folder has videos or images of a format that is not read."""
         for path in sorted(self._path.iterdir()):
             if path.suffix.lower() in video.ENDINGS:
                 yield InputInvalid(str(video.not_mjpeg(f"{path.name} is a video file", str(path), then="--input")))
@@ -202,11 +202,11 @@ def _whole(predictor: Predictor, path: Path) -> Iterator[Input]:
 
 
 class StandardInput(Source):
-    """Lines of JSON, CSV with a header, or pictures. Nothing is skipped: what has not been read yet waits in the pipe."""
+    """Lines of JSON, CSV with a header, or images. Nothing is skipped: what has not been read yet waits in the pipe."""
 
     def __init__(self, stream: io.BufferedIOBase) -> None:
         self._stream, self._lines, self._frames = stream, Lines(STANDARD_INPUT), Frames()
-        #: The first bytes, until they show whether they are pictures or text.
+        #: The first bytes, until they show whether they are images or text.
         self._start = b""
         self._has_pictures: bool | None = None
         self._frame = 0
@@ -265,9 +265,9 @@ def source_of(
     if text and not is_folder:
         video.refuse_video("--camera" if input_ is None else "--input", text)
     if fps is not None and (camera is None or is_folder or once):
-        raise UsageError("--fps is for a live camera: expected --camera with a URL, - or a picture file, and no --once")
+        raise UsageError("--fps is for a live camera: expected --camera with a URL, - or an image file, and no --once")
     if fps is not None and not limits.DEVICE_LEAST_FPS <= fps < math.inf:
-        raise UsageError(f"--fps is {fps:g}: expected pictures a second, at least {limits.DEVICE_LEAST_FPS:.5f}")
+        raise UsageError(f"--fps is {fps:g}: expected images a second, at least {limits.DEVICE_LEAST_FPS:.5f}")
     if resume and not is_folder:
         raise UsageError("--resume is for a folder: expected one as --input or --camera")
     if path is not None and is_folder:

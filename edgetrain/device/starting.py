@@ -48,7 +48,7 @@ def open_device(
     keep: KeepOptions | None = None,
     model: OwnModel | None = None,
 ) -> Iterator[Device]:
-    """Open the device in `folder` for one task. `send` selects the pictures to send (`Choice.of`), `api` overrides the API's URL.
+    """Open the device in `folder` for one task. `send` selects the images to send (`Choice.of`), `api` overrides the API's URL.
 
     With a `model`, the device runs that one, and follows no roll-out.
 
@@ -84,7 +84,7 @@ def open_device(
 
 
 def _keeper(keep: KeepOptions, own: Path, locks: ExitStack, say: Callable[[str], None]) -> Keeper:
-    """Create the folder for doubtful pictures, and lock it until `locks` ends. `own` is the task's folder."""
+    """Create the folder for doubtful images, and lock it until `locks` ends. `own` is the task's folder."""
     disk = Disk()
     try:
         keep.folder.mkdir(parents=True, exist_ok=True)
@@ -94,7 +94,7 @@ def _keeper(keep: KeepOptions, own: Path, locks: ExitStack, say: Callable[[str],
         mark(keep.folder, disk)
     except BlockingIOError as error:
         raise UsageError(
-            f"another process keeps pictures in {keep.folder}: expected a separate folder for each"
+            f"another process keeps images in {keep.folder}: expected a separate folder for each"
         ) from error
     except OSError as error:
         if error.errno not in {errno.ENOSPC, errno.EDQUOT}:  # on a full disk, detection starts all the same

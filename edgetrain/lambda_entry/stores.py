@@ -69,7 +69,7 @@ class Stores:
 
     @cached_property
     def pictures(self) -> S3PictureStore | None:
-        """Return the store for incoming pictures, or None if the deployment does not store them."""
+        """Return the store for incoming images, or None if the deployment does not store them."""
         bucket = self.environment.get("PICTURES_BUCKET")
         return S3PictureStore(self.client("s3"), bucket) if bucket else None
 

@@ -69,7 +69,7 @@ def answer_fits(interface: ModelInterface) -> bool:
 
 
 def is_like_picture(shape: Sequence[int]) -> bool:
-    """Return whether examples of this shape may be pictures."""
+    """Return whether examples of this shape may be images."""
     return len(shape) == PICTURE_RANK and shape[-1] in CHANNELS
 
 

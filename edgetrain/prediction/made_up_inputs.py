@@ -13,7 +13,7 @@ from edgetrain.errors import DataInvalid
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.runtime.frozen_model import LOGITS, Array, FrozenModel
 
-#: The numbers of a test's input, and the most of its answer. It is a prime, so that the rows of a picture differ.
+#: The numbers of a test's input, and the most of its answer. It is a prime, so that the rows of an image differ.
 NUMBERS: Final = 251
 #: The share of an answer's largest number by which machines may differ, and the least tolerance.
 SHARE, LEAST = 0.01, 1e-3

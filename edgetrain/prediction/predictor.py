@@ -1,4 +1,4 @@
-"""The predictor: a published version that answers rows, arrays and pictures, which it encodes as its training did."""
+"""The predictor: a published version that answers rows, arrays and images, which it encodes as its training did."""
 
 import math
 from collections.abc import Sequence
@@ -83,7 +83,7 @@ class Predictor:
         max_detections: int | None = None,
         has_options: bool = False,
     ) -> Answers:
-        """Return the answers for a table's rows, an array of examples, or pictures. `min_score` and `max_detections` are a detector's.
+        """Return the answers for a table's rows, an array of examples, or images. `min_score` and `max_detections` are a detector's.
 
         With `has_options`, messages may advise the options of `edgetrain predict`.
 
@@ -138,7 +138,7 @@ class Predictor:
 
 
 class Examples:
-    """Pictures as a model's examples. Each is decoded when it is asked for, so that only one is in memory."""
+    """Images as a model's examples. Each is decoded when it is asked for, so that only one is in memory."""
 
     def __init__(self, pictures: Sequence[PictureLike], interface: ModelInterface) -> None:
         self._pictures, self._interface = pictures, interface
@@ -190,7 +190,7 @@ def encoded(interface: ModelInterface, form: Form | None, inputs: Inputs, words:
         return _of_table(interface, form, inputs, words)
     if not isinstance(inputs, np.ndarray):
         if interface.takes != "pictures":
-            raise not_taken(interface, "pictures")
+            raise not_taken(interface, "images")
         return Encoded(Examples(inputs, interface))
     if inputs.dtype.kind not in "fiub":
         raise InputInvalid(f"the array has the type {inputs.dtype}: expected numbers")

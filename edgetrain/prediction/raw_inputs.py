@@ -19,6 +19,6 @@ def with_columns(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
 
 
 def mark_of_arrays(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
-    """Return an entry for `preprocessing` if examples that look like pictures were imported as arrays."""
+    """Return an entry for `preprocessing` if examples that look like images were imported as arrays."""
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
     return {FROM_ARRAYS: True} if are_arrays and may_be_from_class_folders(spec) else {}

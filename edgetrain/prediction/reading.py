@@ -16,7 +16,15 @@ from edgetrain import limits
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
 from edgetrain.prediction.predictor import Array, Inputs, Predictor
-from edgetrain.prediction.refusals import OTHER_TYPE, TOO_LARGE, as_input_invalid, expected, in_request, not_taken
+from edgetrain.prediction.refusals import (
+    OTHER_TYPE,
+    TOO_LARGE,
+    as_input_invalid,
+    expected,
+    in_request,
+    not_taken,
+    taken_in_words,
+)
 from edgetrain.runtime.examples import expected_number, first_outside
 from edgetrain.tables.examples import Form
 from edgetrain.tables.reading import Reading, read_table
@@ -61,7 +69,7 @@ def read_body(predictor: Predictor, body: bytes, media_type: str) -> Inputs:
             document = _parsed(decode(body, "the body", header.get_content_charset()), "the body")
         instances = _instances_in(document, "the body")
         are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
-        _check_count(len(instances), most, "arrays" if are_arrays else interface.takes)
+        _check_count(len(instances), most, "arrays" if are_arrays else taken_in_words(interface))
         return read_instances(predictor, instances)
     if kind != CSV:
         raise InputInvalid(
@@ -79,7 +87,7 @@ def read_body(predictor: Predictor, body: bytes, media_type: str) -> Inputs:
 
 
 def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0) -> Inputs:
-    """Return the input in parsed JSON: objects by column name, lists of numbers, or pictures. Messages count rows from `first`."""
+    """Return the input in parsed JSON: objects by column name, lists of numbers, or images. Messages count rows from `first`."""
     return instances_of(predictor.interface, instances, where=where, first=first)
 
 
@@ -101,7 +109,7 @@ def instances_of(
 
 
 def read_file(predictor: Predictor, path: Path, reading: Reading | None = None) -> Inputs:
-    """Return the input in a file: a table, `.npy` or `.npz`, `.json` or `.jsonl`, or a picture."""
+    """Return the input in a file: a table, `.npy` or `.npz`, `.json` or `.jsonl`, or an image."""
     return file_of(predictor.interface, predictor.form, path, reading)
 
 
@@ -121,7 +129,7 @@ def file_of(interface: ModelInterface, form: Form | None, path: Path, reading: R
 
 
 def is_picture_file(path: Path) -> bool:
-    """Return whether a file's name is that of a picture."""
+    """Return whether a file's name is that of an image."""
     from edgetrain.detection.pictures import own_formats
 
     return path.suffix.lower() in own_formats()
@@ -185,7 +193,7 @@ def _table_for(
 ) -> Table:
     if form is None:
         raise not_taken(
-            interface, "a table" if body is not None else f"{path.name}, which is neither an array nor a picture"
+            interface, "a table" if body is not None else f"{path.name}, which is neither an array nor an image"
         )
     with as_input_invalid():
         return form.unlabelled(read_table(path, form.reading(reading), body))

@@ -16,7 +16,7 @@ PICTURE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TO
 
 
 @contextmanager
-def as_input_invalid(picture: str = "the picture") -> Iterator[None]:
+def as_input_invalid(picture: str = "the image") -> Iterator[None]:
     """Convert the readers' errors into `InputInvalid`. `picture` is the name of the one that is being read."""
     try:
         yield
@@ -33,19 +33,24 @@ def in_request(name: str, value: str) -> str:
     return "null in place of a cell" if name == "missing" else f"`edgetrain predict {as_flag(name, value)}`"
 
 
+def taken_in_words(interface: ModelInterface) -> str:
+    """Return what messages call the instances that a model takes."""
+    return "images" if interface.takes == "pictures" else interface.takes
+
+
 def expected(interface: ModelInterface) -> str:
     """Describe an instance, for the end of an error message."""
     if interface.takes == "rows":
         return f"a row with the columns {listed([column.name for column in interface.columns])}"
     if interface.takes == "pictures":
-        return 'a picture (in JSON {"data": "<base64>"})'
+        return 'an image (in JSON {"data": "<base64>"})'
     bounds = "" if interface.x_range is None else " from {:g} to {:g}".format(*interface.x_range)
     return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}"
 
 
 def not_taken(interface: ModelInterface, what: str) -> InputInvalid:
     """Return the error for a kind of input that a model does not take."""
-    may_be_pixels = what == "pictures" and interface.x_range is None and is_like_picture(interface.shape)
+    may_be_pixels = what == "images" and interface.x_range is None and is_like_picture(interface.shape)
     remedy = (
         ". If these are pixels from 0 to 255, train it with x_range = (0, 255) in its task" if may_be_pixels else ""
     )

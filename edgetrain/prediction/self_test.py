@@ -1,6 +1,6 @@
 """A version's self-test, which it has to pass on each machine before it answers there.
 
-A version has a made-up input with its answer (`self_test.json`). A detector may also have a picture, and its manifest then lists what it
+A version has a made-up input with its answer (`self_test.json`). A detector may also have an image, and its manifest then lists what it
 must find in it. Both are made when the version is published.
 """
 
@@ -29,8 +29,8 @@ def golden_test(folder: Path, picture: str) -> GoldenTest:
     Detections close to the minimum score are left out, because another machine may not make them.
 
     Raises:
-        DataInvalid: there is no certain detection in the picture: choose another one.
-        PictureInvalid: it is not a picture.
+        DataInvalid: there is no certain detection in the image: choose another one.
+        PictureInvalid: it is not an image.
         ProgramInvalid: the folder has no detector.
     """
     detector = Detector(folder)
@@ -39,7 +39,7 @@ def golden_test(folder: Path, picture: str) -> GoldenTest:
     detections = detector.detect(_picture(folder / picture), min_score=least)
     if not detections:
         raise DataInvalid(
-            f"the detector finds nothing in {picture} with a score of {least:.2f}: expected another picture"
+            f"the detector finds nothing in {picture} with a score of {least:.2f}: expected another image"
         )
     rows = tuple(
         (detection.label, detection.score, detection.xmin, detection.ymin, detection.xmax, detection.ymax)

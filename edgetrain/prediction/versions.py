@@ -37,7 +37,7 @@ def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
 
 
 def is_detector(manifest: Manifest) -> bool:
-    """Return whether a version finds objects in pictures."""
+    """Return whether a version finds objects in images."""
     return {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _names(manifest)
 
 

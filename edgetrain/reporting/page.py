@@ -77,13 +77,13 @@ def _pictures(facts: RunFacts, files: Mapping[int, bytes] | None) -> Markup | No
         return None
     if files is not None:
         return seen_pictures.seen(worst.pictures, worst.pictures_of, files, facts.spec.labels)
-    where = f"A stored report has no pictures. To write one with the worst {worst.pictures_of} pictures:"
+    where = f"A stored report has no images. To write one with the worst {worst.pictures_of} images:"
     command = work.command(f"edgetrain report {facts.run_id}")
     return sections.section("pictures", seen_pictures.TITLE, element("p", where, class_="lead"), command)
 
 
 def document(title: str, heading: object, contents: dict[str, str], body: object, *, has_pictures: bool = False) -> str:
-    """Build a whole page: its head with the policy, a link that skips the contents, and the sections. Pictures are embedded."""
+    """Build a whole page: its head with the policy, a link that skips the contents, and the sections. Images are embedded."""
     links = [element("li", element("a", text, href=f"#{name}")) for name, text in contents.items()]
     head = element(
         "head",

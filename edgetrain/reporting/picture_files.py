@@ -1,4 +1,4 @@
-"""Read the pictures that a report shows from a data set's samples."""
+"""Read the images that a report shows from a data set's samples."""
 
 from collections.abc import Sequence
 from math import prod
@@ -14,9 +14,9 @@ from edgetrain.history.facts import RunFacts
 from edgetrain.reporting.png import png
 from edgetrain.stores.base import ObjectStore
 
-#: Larger pictures are embedded at half their size, or less.
+#: Larger images are embedded at half their size, or less.
 MOST_PIXELS: Final = 400
-#: safetensors' type for stored pictures: bytes of red, green and blue.
+#: safetensors' type for stored images: bytes of red, green and blue.
 PIXELS: Final = "U8"
 CHANNELS: Final = 3
 
@@ -24,7 +24,7 @@ CHANNELS: Final = 3
 def read_pictures(
     store: ObjectStore, index: DataIndex, part: ShownPart, pictures: Sequence[SeenPicture]
 ) -> dict[int, bytes]:
-    """Return these pictures as PNGs by their rows, read by ranges; none if the file is missing or has other content."""
+    """Return these images as PNGs by their rows, read by ranges; none if the file is missing or has other content."""
     file = index.test if part == "test" else index.validation
     stored = store.find(file.key) if pictures and file is not None else None
     if stored is None:
@@ -42,13 +42,13 @@ def read_pictures(
 
 
 def pictures_of(data: ObjectStore, facts: RunFacts) -> dict[int, bytes]:
-    """Read a run's worst pictures. The report that a run stores has none: erasing a client could not remove them from it."""
+    """Read a run's worst images. The report that a run stores has none: erasing a client could not remove them from it."""
     worst = facts.quality
     return {} if worst is None else read_pictures(data, facts.data, worst.pictures_of, worst.pictures)
 
 
 def _reduced(rgb: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
-    """Return a picture with at most MOST_PIXELS on each side, as the means of squares of pixels."""
+    """Return an image with at most MOST_PIXELS on each side, as the means of squares of pixels."""
     step = min(-(-max(rgb.shape[:2]) // MOST_PIXELS), *rgb.shape[:2])
     height, width = (side // step for side in rgb.shape[:2])
     squares = rgb[: height * step, : width * step].reshape(height, step, width, step, CHANNELS)

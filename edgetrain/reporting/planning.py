@@ -43,7 +43,7 @@ MEASURED_STEPS: Final = 4
 #: The most passes or steps, and the most seconds, of a measurement on generated examples, for which a request to the API waits.
 BRIEF_PASSES: Final = 4
 BRIEF_SECONDS: Final = 15
-#: An object in a generated picture: its class, its box, and that it is no crowd.
+#: An object in a generated image: its class, its box, and that it is no crowd.
 A_BOX: Final = (0, 0.25, 0.25, 0.75, 0.75, 0)
 #: The least time that a function is assumed to need for a client's requests to STS, S3 and DynamoDB.
 CLIENT_REQUESTS_SECONDS: Final = 0.1
@@ -281,7 +281,7 @@ def _measured(
         whole = settings.example_privacy.model_copy(update={"sampling_rate": 1.0})
         settings = settings.model_copy(update={"steps": MEASURED_STEPS, "example_privacy": whole})
     if settings.views:
-        # Each view needs the frozen layers, as a picture does in its first pass. The API's function has no Pillow to make any.
+        # Each view needs the frozen layers, as an image does in its first pass. The API's function has no Pillow to make any.
         one_pass = {"epochs": 1, "steps": None if settings.example_privacy is None else 1}
         settings = settings.model_copy(update={"views": False, **one_pass})
     deadline = None

@@ -1,4 +1,4 @@
-"""Encode pictures as PNG without Pillow, which the reporting functions lack."""
+"""Encode images as PNG without Pillow, which the reporting functions lack."""
 
 import struct
 import zlib
@@ -15,7 +15,7 @@ UP: Final = 2
 
 
 def png(rgb: npt.NDArray[np.uint8]) -> bytes:
-    """Encode a picture [height, width, 3] as PNG; equal pictures give equal bytes with the same zlib."""
+    """Encode an image [height, width, 3] as PNG; equal images give equal bytes with the same zlib."""
     height, width, _ = rgb.shape
     rows = np.diff(rgb.reshape(height, -1), axis=0, prepend=np.uint8(0))
     filtered = np.hstack([np.full((height, 1), UP, np.uint8), rows])

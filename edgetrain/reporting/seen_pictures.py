@@ -1,4 +1,4 @@
-"""Build the section of a detector's worst pictures, with their true and detected objects. The pictures are embedded in the page."""
+"""Build the section of a detector's worst images, with their true and detected objects. The images are embedded in the page."""
 
 import base64
 from collections import Counter
@@ -12,7 +12,7 @@ from edgetrain.reporting.markup import Markup, element
 from edgetrain.reporting.sections import section
 
 TITLE: Final = "Detections"
-#: Size of a drawing, for pictures of any size.
+#: Size of a drawing, for images of any size.
 SIDE: Final = 288
 #: A caption with more objects than this counts them by class.
 MOST_NAMED: Final = 4
@@ -21,13 +21,13 @@ MOST_NAMED: Final = 4
 def seen(
     pictures: Sequence[SeenPicture], part: ShownPart, files: Mapping[int, bytes], labels: Sequence[str]
 ) -> Markup | None:
-    """Build the section; None if there are no `files` of the pictures."""
+    """Build the section; None if there are no `files` of the images."""
     shown = [picture for picture in pictures if picture.row in files]
     if not shown:
         return None
-    which = f"The {numbers.counted(len(shown), f'{part} picture')} with most missed objects and wrong boxes"
+    which = f"The {numbers.counted(len(shown), f'{part} image')} with most missed objects and wrong boxes"
     if shown[0].missed is None:
-        which = f"The first {numbers.counted(len(shown), 'picture')} of the test set"
+        which = f"The first {numbers.counted(len(shown), 'image')} of the test set"
     return section(
         "pictures",
         TITLE,
@@ -58,7 +58,7 @@ def _figure(picture: SeenPicture, part: ShownPart, file: bytes, labels: Sequence
         [_box(row, "found") for row in picture.found],
         viewBox=f"0 0 {SIDE} {SIDE}",
         role="img",
-        aria_label=f"{part.capitalize()} picture {picture.row}. Correct: {truths}. Detected: {detected}.",
+        aria_label=f"{part.capitalize()} image {picture.row}. Correct: {truths}. Detected: {detected}.",
     )
     errors = [element("strong", f"{picture.missed} missed, {picture.wrong} wrong"), element("br")]
     caption = [None if picture.missed is None else errors, "Correct: ", truths, element("br"), "Detected: ", detected]

@@ -71,7 +71,7 @@ code{font-family:ui-monospace,SFMono-Regular,Menlo,Consolas,monospace;font-size:
 
 
 def policy(*, has_pictures: bool = False) -> str:
-    """Return the page's content security policy: it allows only this style sheet and embedded pictures."""
+    """Return the page's content security policy: it allows only this style sheet and embedded images."""
     digest = base64.b64encode(hashlib.sha256(STYLE.encode()).digest()).decode()
     pictures = "img-src data:; " if has_pictures else ""
     return f"default-src 'none'; {pictures}style-src 'sha256-{digest}'; base-uri 'none'; form-action 'none'"

@@ -255,7 +255,7 @@ def _may_be_last(run: RunRecord, number: int) -> bool:
 def _thresholds(
     data: ObjectStore, program: Program, run: RunRecord, index: DataIndex, model: Model
 ) -> Thresholds | None:
-    """Choose a detector's thresholds on the validation pictures, if there are any. A private run does not: no noise hides them."""
+    """Choose a detector's thresholds on the validation images, if there are any. A private run does not: no noise hides them."""
     if isinstance(program, SelfTrainingProgram) or index.validation is None or run.input.privacy is not None:
         return None
     x, y = _examples(data, program, index.validation.key, index.validation.sha256)

@@ -36,7 +36,7 @@ def measure_live(
 ) -> Measured | None:
     """Measure the live version by the metrics of the model in the folder `new`; return None if the two cannot be compared.
 
-    A detector scales the pictures to its own input. If that is larger it is at a disadvantage, and is measured only with `may_enlarge`.
+    A detector scales the images to its own input. If that is larger it is at a disadvantage, and is measured only with `may_enlarge`.
     """
     if not {keys.MODEL_FILE, keys.SPEC_FILE} <= {entry.name for entry in live.files}:
         return None

@@ -19,9 +19,9 @@ from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.stores.base import find_record, read_record, read_verified, write_record
 
-#: The most clients whose training pictures are read.
+#: The most clients whose training images are read.
 SAMPLED_CLIENTS: Final = 10
-#: The detections in some pictures, and their objects.
+#: The detections in some images, and their objects.
 Seen = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 
 
@@ -30,7 +30,7 @@ def record_quality(
 ) -> None:
     """Write `quality.json` of a detector after round `number`, once, if the cloud's test set or clients' tallies have measured it.
 
-    A run with `privacy` uses only a public test set. No private run reads training pictures for it, or names pictures to show.
+    A run with `privacy` uses only a public test set. No private run reads training images for it, or names images to show.
     """
     key = keys.round_quality(run.run_id, number)
     if stores.runs.find(key) is not None:
@@ -57,7 +57,7 @@ class _Model:
             self._weights |= without_auxiliary(weights.views(read_verified(stores.runs, part.key, part.sha256)))
 
     def sees(self, examples: bytes, most: int | None = None) -> Seen:
-        """Run it on the pictures of a file, or on at most this many of them."""
+        """Run it on the images of a file, or on at most this many of them."""
         tensors = weights.views(examples)
         rows = slice(None) if most is None else spread_rows(len(tensors["x"]), most)
         answers = self._program.infer(self._weights, tensors["x"][rows])
@@ -92,7 +92,7 @@ def _in_cloud(
 def _training_sample(
     sessions: ClientSessions, model: _Model, run: RunRecord, index: DataIndex, closed: ClosedRound
 ) -> Seen | None:
-    """Run the model on pictures of clients that functions have trained in the round, each read in its client's session."""
+    """Run the model on images of clients that functions have trained in the round, each read in its client's session."""
     trained = {update.client for update in closed.updates if not is_remote(update.kind)}
     members = [member for member in index.clients if member.client in trained]
     members = [members[row] for row in spread_rows(len(members), SAMPLED_CLIENTS)]

@@ -1,4 +1,4 @@
-"""Detect objects in pictures with LiteRT, in this process."""
+"""Detect objects in images with LiteRT, in this process."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -43,7 +43,7 @@ class Detector:
     def detect(
         self, rgb: Rgb, *, min_score: float | None = None, max_detections: int | None = None
     ) -> tuple[Detection, ...]:
-        """Return the objects in a picture (uint8 [height, width, 3], upright), best first.
+        """Return the objects in an image (uint8 [height, width, 3], upright), best first.
 
         `min_score` (0..1) and `max_detections` default to the detector's own values.
 

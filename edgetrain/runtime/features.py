@@ -22,7 +22,7 @@ from edgetrain.runtime.interpreters import Interpreters, padded
 Array = npt.NDArray[Any]
 Float32 = npt.NDArray[np.float32]
 Rows = npt.NDArray[np.int64]
-#: Returns the input of a step for rows of n examples. Row n + i is picture i, flipped horizontally.
+#: Returns the input of a step for rows of n examples. Row n + i is image i, flipped horizontally.
 Seen = Callable[[Rows], Array]
 #: Fraction of the free space in the folder for temporary files that features may take.
 DISK_SHARE: Final = 0.75
@@ -59,7 +59,7 @@ class Features:
         return x if self._spec.features is None else self._computed(x, np.arange(len(x)))
 
     def of(self, x: Array, *, mirrored: bool = False) -> Seen:
-        """Return the inputs of steps for x [examples, ...], valid until the next call. `mirrored`: flipped pictures are needed, too."""
+        """Return the inputs of steps for x [examples, ...], valid until the next call. `mirrored`: flipped images are needed, too."""
         if self._spec.features is None:
             return partial(pictures_of, x) if mirrored else x.__getitem__
         keys = [hashlib.sha256(x.dtype.char.encode() + one.tobytes()).digest() for one in x[: self._capacity]]
@@ -136,7 +136,7 @@ class Features:
 
 
 def pictures_of(x: Array, rows: Rows) -> Array:
-    """Return rows of x [n, ...]. Rows from n on are the pictures [height, width, channels], flipped horizontally."""
+    """Return rows of x [n, ...]. Rows from n on are the images [height, width, channels], flipped horizontally."""
     chosen, flipped = x[rows % len(x)], rows >= len(x)
     if flipped.any():
         chosen[flipped] = chosen[flipped, :, ::-1]

@@ -27,7 +27,7 @@ Array = npt.NDArray[Any]
 
 @dataclass(frozen=True)
 class Measured:
-    """A model's metrics, those of each class or label if there are any, and a detector's detections in each picture."""
+    """A model's metrics, those of each class or label if there are any, and a detector's detections in each image."""
 
     metrics: dict[str, float]
     by_class: dict[str, float]

@@ -151,7 +151,7 @@ class TrainingProgram:
         """Train as `train` does, on planned batches with their own learning rates; of `settings` only those that change a step are used.
 
         To continue an earlier training, pass its `optimizer` (`optimizer_for`); otherwise a new one is used. `draws`
-        generates random numbers for layers such as Dropout, and chooses the views of pictures.
+        generates random numbers for layers such as Dropout, and chooses the views of images.
 
         Raises:
             DataInvalid, TrainingFailed: see `train`.
@@ -323,7 +323,7 @@ class TrainingProgram:
         return [np.ascontiguousarray(weights[name]) for name in names]
 
     def _check_x(self, x: Array) -> None:
-        """Check `x`. Pictures may be bytes, which a program converts into the same float32 numbers."""
+        """Check `x`. Images may be bytes, which a program converts into the same float32 numbers."""
         if not len(x.shape):
             raise DataInvalid("x is a number: expected an array of examples")
         wanted = x.dtype if x.dtype == np.uint8 else np.dtype(self.spec.x.dtype)

@@ -154,7 +154,7 @@ def check_classes(name: str, labels: Array, classes: int) -> None:
 
 
 def check_objects(name: str, objects: Array, classes: int) -> None:
-    """Check rows of objects (`edgetrain.detection.centres`): a class or -1, a box with an area inside the picture, 0 or 1.
+    """Check rows of objects (`edgetrain.detection.centres`): a class or -1, a box with an area inside the image, 0 or 1.
 
     Raises:
         DataInvalid: a row is invalid; the message names it.
@@ -167,7 +167,7 @@ def check_objects(name: str, objects: Array, classes: int) -> None:
         example, row = (int(index[0]) for index in np.nonzero(~good))
         raise DataInvalid(
             f"{name}: object {row} of example {example} is {objects[example, row].tolist()}: expected a class from 0 to {classes - 1}, "
-            "a box with an area inside of the picture, and 0 or 1"
+            "a box with an area inside of the image, and 0 or 1"
         )
 
 

@@ -1,4 +1,4 @@
-"""Provide what a program's steps take for new views of a client's pictures (`ClientSettings.views`)."""
+"""Provide what a program's steps take for new views of a client's images (`ClientSettings.views`)."""
 
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice

@@ -203,7 +203,7 @@ class Deployment:
             folder: For the program's files. Default: `build/tasks/TASK/MODEL` in the project.
             model: The task's model to build. Default: the first; for `detection` with `classes`, the pretrained one.
             classes: The classes of a detector that has no imported data, for devices or sites. Later builds keep them.
-            max_objects: The most objects in one picture of such a detector. Default: 64.
+            max_objects: The most objects in one image of such a detector. Default: 64.
             fresh: Execute a task's file and build its model, even if nothing that they depended on has changed.
         """
         from edgetrain.sdk.tasks.building import build_task, forget_task
@@ -490,7 +490,7 @@ class Deployment:
 
         Args:
             task: The task's name or file.
-            data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array, pictures' files or bytes, or a folder.
+            data: A table's file, a DataFrame, a dict of columns, a list of dicts, an array, images' files or bytes, or a folder.
 
         Raises:
             NotDeployed: The deployment has no endpoint for the task.

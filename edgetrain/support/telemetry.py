@@ -59,7 +59,7 @@ KINDS: Final[Mapping[str, Kind]] = MappingProxyType(
         "FailTrainingFailed": Kind("Count", "Failed central trainings.", by_reason=True),
         "DetectObjectsBestScore": Kind(
             "Percent",
-            "Highest score in a picture; 0 if nothing was found.",
+            "Highest score in an image; 0 if nothing was found.",
             by_task=True,
         ),
         "AddDeviceReportStalled": Kind(

@@ -19,7 +19,7 @@ FILE: Final = Path(__file__).with_name("letters.safetensors")
 
 
 def letters(*, pretrained: bool = True) -> "keras.Model":
-    """Return a frozen network from pictures [28, 28, 1], paper 1.0 and ink 0.0, to 576 features.
+    """Return a frozen network from images [28, 28, 1], paper 1.0 and ink 0.0, to 576 features.
 
     It recognises characters that are 7 to 18 pixels high. With `pretrained=False` the same layers have new weights and can be trained.
     """
@@ -55,7 +55,7 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
 
 
 def mobilenet(side: int = 320, *, tuned: bool = False) -> "keras.Model":
-    """Return a frozen MobileNetV2 from pictures [side, side, 3], with pixels from 0 to 255, to three feature maps.
+    """Return a frozen MobileNetV2 from images [side, side, 3], with pixels from 0 to 255, to three feature maps.
 
     Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the pretrained detector
     `objects` (Apache-2.0); versions of a model that contains this network get its notice as their `LICENSE`.

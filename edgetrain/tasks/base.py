@@ -106,7 +106,7 @@ class Task(ABC):
     #: The task's own defaults for a run and for a central training.
     run_defaults: ClassVar[RunDefaults | None] = None
     training_defaults: ClassVar[TrainingDefaults | None] = None
-    #: For a detector: the fraction of its training pictures that an import sets aside for validation, unless the data have their own.
+    #: For a detector: the fraction of its training images that an import sets aside for validation, unless the data have their own.
     validation_share: ClassVar[float] = 0.0
     #: Whether it brings its own code for training and measuring (`edgetrain.tasks.files.trainer_file`).
     is_trainer: ClassVar[bool] = False
@@ -143,7 +143,7 @@ class Task(ABC):
         return self
 
     def with_objects(self, most: int) -> Self:  # noqa: ARG002 (for detectors)
-        """Return the task with room for `most` objects in a picture, if the data define this limit."""
+        """Return the task with room for `most` objects in an image, if the data define this limit."""
         return self
 
     def model_for(self, *, is_generated: bool) -> str | None:  # noqa: ARG002 (for subclasses)

@@ -1,4 +1,4 @@
-"""Generate pictures/PHONE/SURFACE/N.jpg: four pictures of ten surfaces by each of ten phones."""
+"""Generate pictures/PHONE/SURFACE/N.jpg: four images of ten surfaces by each of ten phones."""
 
 from pathlib import Path
 

@@ -14,7 +14,7 @@ weights = load_file(model / "weights.safetensors")
 infer = Interpreter(str(model / "program.tflite")).get_signature_runner("infer")
 
 pictures = load_digits()
-x = np.zeros(infer.get_input_details()["x"]["shape"], np.float32)  # as many pictures at once as the program takes
+x = np.zeros(infer.get_input_details()["x"]["shape"], np.float32)  # as many images at once as the program takes
 x[:5] = pictures.images[:5, :, :, None] / 16  # ink from 0 to 1
 ordered = {f"w{i}": weights[spec["name"]] for i, spec in enumerate(task["weights"])}
 logits = infer(x=x, **ordered)["logits"]

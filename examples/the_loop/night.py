@@ -1,4 +1,4 @@
-"""Generate the pictures of one night in night/, and their correct boxes in right/, named by the pictures' SHA-256."""
+"""Generate the images of one night in night/, and their correct boxes in right/, named by the images' SHA-256."""
 
 import hashlib
 import json

@@ -1,4 +1,4 @@
-"""Accept each pending picture with its correct boxes."""
+"""Accept each pending image with its correct boxes."""
 
 import hashlib
 import json

@@ -128,7 +128,7 @@ def _api(watched: Watched) -> list[cloudwatch.IWidget]:
 def _devices(watched: Watched) -> list[cloudwatch.IWidget]:
     api = watched.api
     return _row(
-        _graph("Score of a picture's best detection, %", [api.best_score(task) for task in watched.endpoints]),
+        _graph("Score of an image's best detection, %", [api.best_score(task) for task in watched.endpoints]),
         _graph("Roll-outs to devices", list(api.rollouts().values())),
         _graph("Reports of a stalled roll-out, %", [api.stalled()]),
     )

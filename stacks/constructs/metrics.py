@@ -141,7 +141,7 @@ class Api(Functions):
     stage: str
 
     def best_score(self, task: str) -> cloudwatch.Metric:
-        """Return the confidence of the best detection in a picture, averaged over an hour."""
+        """Return the confidence of the best detection in an image, averaged over an hour."""
         return cloudwatch.Metric(
             namespace=self.namespace,
             metric_name="DetectObjectsBestScore",

@@ -224,7 +224,7 @@ class WebSite(Construct):
 
 
 def content_security_policy(connects_to: list[str], shows: list[str]) -> str:
-    """Return the content security policy: the page may load itself and `connects_to`, show pictures of `shows`, and compile WebAssembly."""
+    """Return the content security policy: the page may load itself and `connects_to`, show images of `shows`, and compile WebAssembly."""
     directives = {
         "default-src": ["'self'"],
         "script-src": ["'self'", "'wasm-unsafe-eval'"],

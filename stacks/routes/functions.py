@@ -91,7 +91,7 @@ class RouteFunctions:
     def _access(self, spec: Function) -> Access:
         """Return the function's own grants, with those on endpoints and on executions."""
         endpoints = tuple(weak(one.arn) for one in self.inference.endpoints.values()) if spec.endpoints else ()
-        if spec.endpoints == "invokes":  # it cannot read the pictures that it has stored
+        if spec.endpoints == "invokes":  # it cannot read the images that it has stored
             stores = self.keeps_pictures and "PICTURES_BUCKET" in spec.variables
             shared = weak(self.inference.shared.arn)
             return replace(

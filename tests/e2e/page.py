@@ -90,7 +90,7 @@ class TestedPage(SeePage):
         self.page.get_by_role("radio", name=source).check()
 
     def boxes(self) -> list[list[float]]:
-        """Return [xmin, ymin, xmax, ymax] of each drawn box, best first, as fractions of the picture."""
+        """Return [xmin, ymin, xmax, ymax] of each drawn box, best first, as fractions of the image."""
         return self.page.evaluate(
             """() => {
                 const stage = document.querySelector("#boxes").getBoundingClientRect();
@@ -112,7 +112,7 @@ class TestedPage(SeePage):
         self.page.get_by_role("button", name="Correct").click()
 
     def corrected(self) -> list[tuple[str, list[float]]]:
-        """Return name and [xmin, ymin, xmax, ymax] of each corrected box, as fractions of the picture."""
+        """Return name and [xmin, ymin, xmax, ymax] of each corrected box, as fractions of the image."""
         found = self.page.evaluate(
             """() => {
                 const host = [...document.querySelectorAll(".editing")].find((each) => each.checkVisibility());
@@ -127,12 +127,12 @@ class TestedPage(SeePage):
         return [(name, box) for name, box in found]
 
     def at(self, x: float, y: float) -> tuple[float, float]:
-        """Convert a point of the picture, in fractions, to window coordinates."""
-        stage = self.page.get_by_role("group", name="Boxes on the picture").bounding_box()
+        """Convert a point of the image, in fractions, to window coordinates."""
+        stage = self.page.get_by_role("group", name="Boxes on the image").bounding_box()
         return stage["x"] + x * stage["width"], stage["y"] + y * stage["height"]
 
     def drag(self, start: tuple[float, float], end: tuple[float, float]) -> None:
-        """Drag with the mouse from one point of the picture to another."""
+        """Drag with the mouse from one point of the image to another."""
         self.page.mouse.move(*self.at(*start))
         self.page.mouse.down()
         self.page.mouse.move(*self.at(*end), steps=5)

@@ -24,7 +24,7 @@ def tab_to(page: Page, what) -> None:
 
 
 def test_everything_by_keyboard(site, visit, pictures):
-    """Sign in, take a picture, choose a file, change the score, switch to the device and back, and sign out, without a mouse."""
+    """Sign in, take an image, choose a file, change the score, switch to the device and back, and sign out, without a mouse."""
     page = visit()
     tab, keys = page.page, page.page.keyboard
     # Playwright intercepts file dialogs some time after the first listener is added. A key press could come before that.
@@ -41,11 +41,11 @@ def test_everything_by_keyboard(site, visit, pictures):
     camera.wait_for()
     tab_to(tab, camera)
     keys.press("Enter")
-    expect(tab.get_by_role("button", name="Take the picture")).to_be_focused()
+    expect(tab.get_by_role("button", name="Take the image")).to_be_focused()
     keys.press("Space")
     assert page.wait_until_found().startswith("Found: person")
 
-    tab_to(tab, tab.get_by_label("Choose a picture"))
+    tab_to(tab, tab.get_by_label("Choose an image"))
     with tab.expect_file_chooser() as opened:
         keys.press("Space")
     opened.value.set_files(pictures["chelsea"])
@@ -126,15 +126,15 @@ def test_the_focus_can_be_seen(visit, scheme):
 
 
 def test_a_screen_reader_announces_changes(see, pictures):
-    """Progress and results are in a polite live region, errors in an assertive one, and the picture has an alternative text."""
+    """Progress and results are in a polite live region, errors in an assertive one, and the image has an alternative text."""
     page = see()
     page.choose(pictures["chelsea"])
     page.wait_until_found()
     tree = page.page.get_by_role("main").aria_snapshot()
     assert '- status: "Found: cat.' in tree
     assert 'list "Detections"' in tree
-    assert "fills the picture" in tree
-    assert 'img "Your picture: chelsea.jpg"' in tree
+    assert "fills the image" in tree
+    assert 'img "Your image: chelsea.jpg"' in tree
 
 
 def test_nothing_is_cut_off_on_the_narrowest_screen(see, pictures):

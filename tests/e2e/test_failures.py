@@ -12,7 +12,7 @@ DETECT = "POST /detections"
 def test_no_camera(see, blind):
     page = see(on=blind)
     page.page.get_by_role("button", name="Use the camera").click()
-    assert page.message() == "No camera was found. Connect one, or choose a picture instead."
+    assert page.message() == "No camera was found. Connect one, or choose an image instead."
 
 
 def test_camera_denied(see):
@@ -47,11 +47,11 @@ def test_a_file_that_is_no_picture(see, tmp_path):
     text.write_text("Dear Sir or Madam")
     page = see()
     page.choose(text)
-    assert page.message() == "This file is not a picture that the browser can read. Choose a JPEG or PNG."
+    assert page.message() == "This file is not an image that the browser can read. Choose a JPEG or PNG."
 
 
 def test_the_session_is_over(see, watch):
-    """The service rejects the token, here because of its signature. The page says so before a picture is taken."""
+    """The service rejects the token, here because of its signature. The page says so before an image is taken."""
     watch.expect("401")
 
     def spoil(kept):

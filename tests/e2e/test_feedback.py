@@ -117,7 +117,7 @@ def test_by_finger_on_a_phone(correcting, store):
 def test_nothing_is_there(correcting, store):
     page = correcting()
     page.page.get_by_role("button", name="Nothing here").click()
-    expect(page.page.get_by_text("No boxes: the picture has no objects that the model knows.")).to_be_visible()
+    expect(page.page.get_by_text("No boxes: the image has no objects that the model knows.")).to_be_visible()
     send(page)
     assert only(store).objects == ()
 
@@ -180,7 +180,7 @@ def test_two_reviewers(correcting, see, site, store, watch):
     store.review(TASK, row.id, "ACCEPTED", reviewed_at="2026-01-01T00:00:00+00:00")
     watch.expect("409")
     judge.page.get_by_role("button", name="Reject").click()
-    assert judge.message() == "Another reviewer has already decided about this picture. Skip it."
+    assert judge.message() == "Another reviewer has already decided about this image. Skip it."
     judge.page.get_by_role("button", name="Skip").click()
     judge.status.filter(has_text="There are no corrections to review.").wait_for()
     assert store.get(TASK, row.id).status == "ACCEPTED"

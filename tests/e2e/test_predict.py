@@ -165,11 +165,11 @@ def test_a_detector_and_the_camera(phone, pictures, tmp_path):
     look_at(page, "objects")
 
     page.page.get_by_role("button", name="Use the camera").click()
-    page.page.get_by_role("button", name="Take the picture").click()
+    page.page.get_by_role("button", name="Take the image").click()
     page.answered("on this device. Person")
     page.run_on("the service")
     page.answered("The answer will appear here.")
-    assert len(phone.sent) == 1, "a picture that was taken for this device is not sent"
+    assert len(phone.sent) == 1, "an image that was taken for this device is not sent"
 
 
 def test_a_version_that_fails_its_test_does_not_answer_on_this_device(phone):

@@ -1,4 +1,4 @@
-"""Take a picture and detect its objects."""
+"""Take an image and detect its objects."""
 
 import re
 
@@ -110,7 +110,7 @@ def test_a_turned_photograph_is_upright(see, pictures, tmp_path):
     page = see()
     page.choose(turned)
     assert page.wait_until_found().startswith("Found: coffee cup")
-    size = page.page.get_by_role("img", name="Your picture").bounding_box()
+    size = page.page.get_by_role("img", name="Your image").bounding_box()
     assert size["width"] / size["height"] == pytest.approx(upright.width / upright.height, rel=0.02)
 
 

@@ -56,7 +56,7 @@ def device(deployment, tmp_path_factory):
 
 
 def stretched(file, side):
-    """Scale a picture with Pillow alone, first along x."""
+    """Scale an image with Pillow alone, first along x."""
     with Image.open(file) as picture:
         narrow = picture.convert("RGB").resize((side, picture.height), Image.Resampling.BILINEAR)
         return np.asarray(narrow.resize((side, side), Image.Resampling.BILINEAR), np.float32)

@@ -48,7 +48,7 @@ class Own(Detection):
 
 @dataclass(frozen=True)
 class Case:
-    """The arguments of `import_data`, and the raw test data: one table, or pictures."""
+    """The arguments of `import_data`, and the raw test data: one table, or images."""
 
     task: str
     data: dict[str, Any]
@@ -83,7 +83,7 @@ def wisdm(name, folder):
 
 
 def squares(folder):
-    """Write pictures with a red or a blue square in COCO's format, in the layout of BCCD."""
+    """Write images with a red or a blue square in COCO's format, in the layout of BCCD."""
     rng = np.random.default_rng(0)
     for part, count in (("train", 96), ("test", 6)):
         (folder / part).mkdir(parents=True)
@@ -100,7 +100,7 @@ def squares(folder):
 
 
 def of_objects(name, folder, coco):
-    """A classifier of the objects that are cut out of pictures with boxes: at most 60 of a class to train, and 4 to test."""
+    """A classifier of the objects that are cut out of images with boxes: at most 60 of a class to train, and 4 to test."""
     for part, most in (("train", 60), ("test", 4)):
         document = json.loads((coco / f"{part}.json").read_text())
         files = {image["id"]: Path(image["file_name"]).name for image in document["images"]}

@@ -72,7 +72,7 @@ def comes_to_its_end(cloud: FaultyCloud, kind: Training, name: str) -> bool:
 
 
 def accept_feedback(cloud: FaultyCloud, task: str, name: str) -> None:
-    """Accept a picture that no training has used."""
+    """Accept an image that no training has used."""
     body, _ = draw_scene(int.from_bytes(hashlib.sha256(name.encode()).digest()[:3]), 0, 0, held_out=False)
     federation = cloud.runs.federation
     row = Feedback(

@@ -48,7 +48,7 @@ MADE_AGAIN = frozenset(
 
 
 class Photographs(Detection):
-    """Pictures in the pretrained detector's size, because the functions that measure a model cannot scale them."""
+    """Images in the pretrained detector's size, because the functions that measure a model cannot scale them."""
 
     x = TensorSpec(name="x", shape=(INPUT.height, INPUT.width, 3))
 

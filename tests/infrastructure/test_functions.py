@@ -49,7 +49,7 @@ ROUNDS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}", "L
 MACHINE = {"STATE_MACHINE_ARN": "${StateMachineArn}"}
 WATCHING = {"LEDGER_TABLE": "${LedgerTable}", **MACHINE}
 FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
-#: Route -> whether it reads pictures, and its variables in addition to its name and log level.
+#: Route -> whether it reads images, and its variables in addition to its name and log level.
 ROUTES = {
     "MakePredictions": (False, {"ENDPOINTS": SERVED, "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}"}),
     "DetectObjects": (

@@ -68,7 +68,7 @@ PACKAGES_OF = {
     **dict.fromkeys(("detect_objects", "send_feedback", "add_device_feedback"), ("numpy", "PIL")),
     **dict.fromkeys(("enrol_device", "authorise_device", "roll_out_model", "invite_to_fleet"), ("cryptography",)),
 }
-#: Processes pictures with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF, a random view.
+#: Processes images with only the layers: a rotated JPEG, a transparent PNG, different colour modes, a GIF, a random view.
 PICTURES = """
 import io, sys
 sys.path[:0] = sys.argv[1:]

@@ -1,4 +1,4 @@
-"""The web app's main flows in Firefox and WebKit. Each test leaves a picture of the screen in `build/platforms/`."""
+"""The web app's main flows in Firefox and WebKit. Each test leaves an image of the screen in `build/platforms/`."""
 
 import re
 import shlex

@@ -182,6 +182,62 @@ def test_the_page_of_commands_is_current() -> None:
     assert commands_page.PAGE.read_text() == commands_page.page(), "write it again: python -m tools.commands"
 
 
+# --- wording
+
+#: Names keep the word: anything in backticks, an option and a header.
+NAME = re.compile(r"`[^`\n]*`|--pictures|X-Picture-Id")
+PICTURE = re.compile(r"\bpictures?\b", re.I)
+#: The keys of OpenAPI and JSON Schema that hold prose. A `title` is made from a field's name.
+PROSE_KEYS = {"description", "summary", "message"}
+#: Texts of the built-in detectors. A stored program has the checksum of its task's source, so these are not edited for a word.
+IN_SOURCES_OF_TASKS = re.compile(
+    "Pictures of any size, scaled to|a camera has few pictures|a few dozen validation pictures"
+)
+REFERENCES = [
+    "docs/openapi.json",
+    "docs/reference/commands.md",
+    "docs/reference/python.md",
+    *(f"docs/reference/{path.name}" for path in sorted((ROOT / "docs/reference").glob("*.schema.json"))),
+]
+
+
+def prose_of_json(value: Any, key: str = "") -> Iterator[str]:
+    if isinstance(value, dict):
+        for name, item in value.items():
+            yield from prose_of_json(item, name)
+    elif isinstance(value, list):
+        for item in value:
+            yield from prose_of_json(item)
+    elif isinstance(value, str) and key in PROSE_KEYS:
+        yield value
+
+
+def lines_with_picture(name: str, text: str) -> list[str]:
+    prose = "\n".join(prose_of_json(json.loads(text))) if name.endswith(".json") else FENCE.sub("", text)
+    return [line for line in prose.splitlines() if PICTURE.search(IN_SOURCES_OF_TASKS.sub("", NAME.sub("", line)))]
+
+
+def test_the_generated_references_say_image_and_not_picture() -> None:
+    found = [(name, line) for name in REFERENCES for line in lines_with_picture(name, (ROOT / name).read_text())]
+    assert found == []
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        (
+            "a.md",
+            "| `--pictures DIR` | Pictures to read. |\n`pictures` are images.",
+            ["| `--pictures DIR` | Pictures to read. |"],
+        ),
+        ("a.md", "The X-Picture-Id, or picture_type.\n```python\npictures: str\n```", []),
+        ("a.json", '{"picture": [{"title": "Picture", "description": "A picture."}]}', ["A picture."]),
+    ],
+)
+def test_the_word_is_found_in_prose_and_not_in_names(name: str, text: str, expected: list[str]) -> None:
+    assert lines_with_picture(name, text) == expected
+
+
 # --- links
 
 

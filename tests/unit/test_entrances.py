@@ -108,7 +108,7 @@ KINDS = {
 
 
 def pairs(*parts):
-    """Return the first number and the class of each example; a picture's class is that of its first box."""
+    """Return the first number and the class of each example; an image's class is that of its first box."""
     return sorted(
         (round(float(one.flat[0])), int(np.ravel(label)[0])) for x, y in parts for one, label in zip(x, y, strict=True)
     )

@@ -36,7 +36,7 @@ def run(notebook: Any, folder: Path, environment: Mapping[str, str], **numbers: 
 
 
 def pictures(notebook: Any) -> int:
-    """Return the number of pictures in the outputs."""
+    """Return the number of images in the outputs."""
     return sum("image/png" in output.get("data", {}) for output in outputs(notebook))
 
 

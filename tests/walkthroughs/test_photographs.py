@@ -36,7 +36,7 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reader]:
 def followed(
     reader: Reader, picture: Path, instead: dict[str, str]
 ) -> tuple[list[float], list[str], list[list[float]]]:
-    """Return AP50 of both trainings, the labels that the API returns for the picture, and the device's detections."""
+    """Return AP50 of both trainings, the labels that the API returns for the image, and the device's detections."""
     shutil.copy(picture, reader.folder / "new.jpg")
     printed = reader.follow(instead=UP | instead, left_out=("edgetrain down ",))
     central, federated = (printed[f"edgetrain {verb} --task detection"] for verb in ("train", "federate"))

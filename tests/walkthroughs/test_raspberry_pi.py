@@ -86,7 +86,7 @@ def installed(reader: Reader) -> Reader:
 
 @contextmanager
 def service(pi: Reader) -> Iterator["subprocess.Popen[str]"]:
-    """Run the command of the page's systemd unit, with a camera that films one picture. Stop it as systemd does."""
+    """Run the command of the page's systemd unit, with a camera that films one image. Stop it as systemd does."""
     (text,) = re.findall(r"^```ini\n(.*?)^```$", pi.text, re.M | re.S)
     unit = configparser.ConfigParser(strict=False)
     unit.optionxform = str  # type: ignore[assignment, method-assign]

@@ -32,7 +32,7 @@ def test_a_reader_brings_a_corrected_version_to_a_device(reader: Reader) -> None
         return text
 
     def seen(send: str) -> dict[str, int]:
-        """Return the version that processed each picture of the device in `send`."""
+        """Return the version that processed each image of the device in `send`."""
         text = output_of(f"edgetrain device run --task detection --camera night --send {send}")
         lines = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
         return {line["picture"]: line["version"] for line in lines}

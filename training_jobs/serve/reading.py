@@ -41,7 +41,7 @@ class Wishes:
 
 
 def read_pictures(request: Request) -> tuple[list[bytes], bool]:
-    """Return the pictures of a request, and whether they came as a batch.
+    """Return the images of a request, and whether they came as a batch.
 
     Raises:
         Refused: 413 too large, 415 another media type, 400 anything else.

@@ -73,7 +73,7 @@ class Registry:
 
     @contextmanager
     def files(self, version: Version) -> Iterator[tuple[Path, GoldenTest | None]]:
-        """Provide a folder with a version's files, and its test picture's detections. Downloaded files are deleted afterwards.
+        """Provide a folder with a version's files, and its test image's detections. Downloaded files are deleted afterwards.
 
         Raises:
             ObjectNotFound, DataInvalid: a file is missing, or has changed.

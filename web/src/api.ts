@@ -19,11 +19,11 @@ export interface ServiceResult {
   readonly milliseconds: number;
   /** Version of the model; null if the service does not return it. */
   readonly version: string | null;
-  /** Id under which the service stores the picture for a day; null if it does not store it. */
+  /** Id under which the service stores the image for a day; null if it does not store it. */
   readonly pictureId: string | null;
 }
 
-/** A user's correction of the detections in a picture, with the task and version of the model that made them. */
+/** A user's correction of the detections in an image, with the task and version of the model that made them. */
 export interface Correction {
   readonly task: string;
   readonly version: string;
@@ -42,7 +42,7 @@ export interface PendingCorrection extends Size {
   readonly source: string;
   /** ISO 8601. */
   readonly sent: string;
-  /** Presigned URL of the picture, valid for a few minutes. */
+  /** Presigned URL of the image, valid for a few minutes. */
   readonly url: string;
 }
 
@@ -79,7 +79,7 @@ export class Api {
     private readonly online: () => boolean = () => navigator.onLine,
   ) {}
 
-  /** Detect objects in a JPEG, encoded as base64. The service stores `name` with the picture, but does not interpret it. */
+  /** Detect objects in a JPEG, encoded as base64. The service stores `name` with the image, but does not interpret it. */
   async detect(task: string, name: string, file: string): Promise<ServiceResult> {
     const query = new URLSearchParams({
       task,
@@ -99,7 +99,7 @@ export class Api {
 
   /** Send a correction and return its status: PENDING, unless the same correction was already reviewed.
    *
-   * `file` returns the picture as base64. It is called only if the service does not have the picture.
+   * `file` returns the image as base64. It is called only if the service does not have the image.
    */
   async correct(
     { task, version, boxes }: Correction,

@@ -1,4 +1,4 @@
-/** The camera: by default the rear one. It is switched off as soon as its picture is no longer shown. */
+/** The camera: by default the rear one. It is switched off as soon as its image is no longer shown. */
 
 import { cameraFailure, Failure } from "./failures";
 
@@ -22,7 +22,7 @@ export class Camera {
     return this.#stream !== null;
   }
 
-  /** Start a camera and show its picture. Returns false if it was stopped in the meantime. Throws `Failure`. */
+  /** Start a camera and show its image. Returns false if it was stopped in the meantime. Throws `Failure`. */
   async start(id: string | null = null): Promise<boolean> {
     this.stop();
     const turn = this.#turn;

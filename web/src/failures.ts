@@ -95,17 +95,17 @@ export interface Message {
 }
 
 const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
-  "camera-none": () => plain("No camera was found. Connect one, or choose a picture instead."),
+  "camera-none": () => plain("No camera was found. Connect one, or choose an image instead."),
   "camera-denied": () =>
     plain(
-      "This page may not use the camera. Allow it in the browser's settings for this site, or choose a picture instead.",
+      "This page may not use the camera. Allow it in the browser's settings for this site, or choose an image instead.",
     ),
   "camera-in-use": () =>
     retry(
-      "The camera is in use. Close the other program or tab that uses it and try again, or choose a picture instead.",
+      "The camera is in use. Close the other program or tab that uses it and try again, or choose an image instead.",
     ),
-  "camera-failed": () => retry("The camera did not start. Try again, or choose a picture instead."),
-  "camera-lost": () => retry("The camera was disconnected. Connect it again, or choose a picture instead."),
+  "camera-failed": () => retry("The camera did not start. Try again, or choose an image instead."),
+  "camera-lost": () => retry("The camera was disconnected. Connect it again, or choose an image instead."),
   insecure: () =>
     plain(
       "The browser allows camera, sign-in and models only on a secure page. Open this one by https:// (or on localhost).",
@@ -115,8 +115,8 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   slow: () => retry("The service did not respond in time. Try again in a moment."),
   "file-too-large": ({ detail }) =>
     plain(`This file is too large${detail ? ` (${detail})` : ""}. Choose one below 80 MB.`),
-  "not-a-picture": () => plain("This file is not a picture that the browser can read. Choose a JPEG or PNG."),
-  "picture-too-large": () => plain("This picture is too large, even scaled down. Choose a smaller one."),
+  "not-a-picture": () => plain("This file is not an image that the browser can read. Choose a JPEG or PNG."),
+  "picture-too-large": () => plain("This image is too large, even scaled down. Choose a smaller one."),
   "not-signed-in": () => signIn("You are not signed in. Sign in to continue."),
   "session-over": () => signIn("Your session has expired. Sign in again, then repeat the last step."),
   "sign-in-refused": ({ detail }) => signIn(`Sign-in was refused${detail ? ` (${detail})` : ""}. Try again.`),
@@ -141,13 +141,13 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
     plain(detail ? `The service refuses this run: ${sentence(detail)}` : "The service refuses this run."),
   "report-too-long": () =>
     plain("The report of this run takes too long here. Write it with the command edgetrain report."),
-  "already-reviewed": () => plain("Another reviewer has already decided about this picture. Skip it."),
+  "already-reviewed": () => plain("Another reviewer has already decided about this image. Skip it."),
   "feedback-gone": () => plain("This correction no longer exists. Skip it."),
-  "picture-gone": () => retry("The picture of this correction cannot be read. Try the next one."),
+  "picture-gone": () => retry("The image of this correction cannot be read. Try the next one."),
   "too-many": (facts) => retry(`Too many requests at once. ${wait(facts)}`),
   busy: (facts) => retry(`The service is busy. ${wait(facts)}`),
   refused: ({ detail }) =>
-    plain(detail ? `The service refused the picture: ${sentence(detail)}` : "The service refused the picture."),
+    plain(detail ? `The service refused the image: ${sentence(detail)}` : "The service refused the image."),
   "input-invalid": ({ detail }) =>
     plain(detail ? `The model cannot read this: ${sentence(detail)}` : "The model cannot read this."),
   "not-served": () => plain("This model is not served. Choose another one, or ask an operator to promote a version."),

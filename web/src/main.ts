@@ -72,7 +72,7 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
     consolePlace("predict", "Try a model", context),
     {
       name: "see",
-      title: "Detect objects in a picture",
+      title: "Detect objects in an image",
       entered: () => {
         see ??= new See(new Detectors(tasks, api, localStorage), api, notice);
       },
@@ -85,7 +85,7 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
   }
   if (rights.reviews) {
     const review = new Review(tasks, api, notice);
-    places.push({ name: "review", title: "Review corrected pictures", entered: () => void review.open() });
+    places.push({ name: "review", title: "Review corrected images", entered: () => void review.open() });
   }
   return places;
 }

@@ -1,6 +1,6 @@
-/** Prepares pictures for the service: turned upright, scaled down if they are too large, and encoded as JPEG.
+/** Prepares images for the service: turned upright, scaled down if they are too large, and encoded as JPEG.
  *
- * Pictures are always redrawn. Therefore the screen, the service and the model on this device use the same pixels,
+ * Images are always redrawn. Therefore the screen, the service and the model on this device use the same pixels,
  * whatever the file's EXIF data say, and the camera's metadata (place, time, serial number) do not leave the browser.
  */
 
@@ -8,15 +8,15 @@ import { toBase64 } from "./base64";
 import { Failure } from "./failures";
 import { DETECTION_SIDE, FILE_BYTES, PICTURE_BYTES, PICTURE_SIDE } from "./limits";
 
-/** Quality of pictures that the service does not scale down. Below 1, browsers store colours at half the resolution. */
+/** Quality of images that the service does not scale down. Below 1, browsers store colours at half the resolution. */
 const FULL_QUALITY = 1;
 const QUALITY = 0.92;
 const LOWER_QUALITY = 0.8;
-/** Factor by which the picture is scaled down for each further attempt. */
+/** Factor by which the image is scaled down for each further attempt. */
 const STEP = 0.75;
 const TRIES = 6;
 
-/** What a picture is prepared for. With `exact`, its pixels are those that training would read, if it is small enough:
+/** What an image is prepared for. With `exact`, its pixels are those that training would read, if it is small enough:
  * it becomes a PNG, and its colour profile is ignored.
  */
 export interface Purpose {
@@ -35,7 +35,7 @@ export interface Picture extends Size {
   /** Upright, and without metadata. */
   readonly blob: Blob;
   readonly name: string;
-  /** The original size, if the picture was scaled down. */
+  /** The original size, if the image was scaled down. */
   readonly scaledFrom: Size | null;
 }
 
@@ -61,7 +61,7 @@ export function attempts(size: Size, side = PICTURE_SIDE): { readonly size: Size
   return [...best, { size: first, quality: QUALITY }, { size: first, quality: LOWER_QUALITY }, ...smaller];
 }
 
-/** Read a picture from a file. Throws `Failure` if the file is too large, or if the browser cannot read it as a picture. */
+/** Read an image from a file. Throws `Failure` if the file is too large, or if the browser cannot read it as an image. */
 export async function pictureOfFile(file: File, purpose = FOR_DETECTION): Promise<Picture> {
   if (file.size > FILE_BYTES) {
     throw new Failure("file-too-large", { detail: `${Math.round(file.size / 1e6)} MB` });
@@ -79,7 +79,7 @@ export async function pictureOfFile(file: File, purpose = FOR_DETECTION): Promis
   }
 }
 
-/** Decode a picture and turn it upright, as its EXIF data say. Safari before 17 always does so, and rejects the option. */
+/** Decode an image and turn it upright, as its EXIF data say. Safari before 17 always does so, and rejects the option. */
 export async function upright(file: Blob, options: ImageBitmapOptions = {}): Promise<ImageBitmap> {
   try {
     return await createImageBitmap(file, { ...options, imageOrientation: "from-image" });
@@ -91,7 +91,7 @@ export async function upright(file: Blob, options: ImageBitmapOptions = {}): Pro
   }
 }
 
-/** Take the camera's current picture. */
+/** Take the camera's current image. */
 export function pictureOfVideo(video: HTMLVideoElement, purpose = FOR_DETECTION): Promise<Picture> {
   return pictureOf(video, { width: video.videoWidth, height: video.videoHeight }, "camera.jpg", purpose);
 }

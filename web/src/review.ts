@@ -56,7 +56,7 @@ export class Review {
       }
       const shown = next.value;
       this.#image.src = shown.url;
-      this.#image.alt = "The corrected picture";
+      this.#image.alt = "The corrected image";
       await this.#image.decode().catch((error: unknown) => {
         throw new Failure("picture-gone", { cause: error });
       });
@@ -71,7 +71,7 @@ export class Review {
       if (failure.kind !== "picture-gone") {
         this.#queue = null; // a generator ends when it fails, so the next attempt needs a new one
       }
-      this.#showNothing("The next picture could not be shown.");
+      this.#showNothing("The next image could not be shown.");
       this.notice.show(failure, () => void this.#once.do(() => this.#next()));
     }
   }

@@ -1,4 +1,4 @@
-/** The place for detection: detects objects in a picture from the camera or a file, on the service and on this device. */
+/** The place for detection: detects objects in an image from the camera or a file, on the service and on this device. */
 
 import type { Api, Labels, ServiceResult } from "./api";
 import { Camera } from "./camera";
@@ -20,7 +20,7 @@ import { Stage } from "./page/stage";
 import { deviceWords, scaledHint } from "./page/words";
 import { base64Of, type Picture, pictureOfFile, pictureOfVideo } from "./picture";
 
-const BEFORE = "Take or choose a picture.";
+const BEFORE = "Take or choose an image.";
 
 /** The detections of the service or of this device, with the labels and the version of the model. */
 interface Result extends Pick<Subject, "labels" | "version"> {
@@ -57,7 +57,7 @@ export class See {
   #choice: readonly Detector[] = [];
   /** True if the list of detectors could not be loaded. The next detection loads it again. */
   #detectorsFailed = false;
-  /** Incremented for each picture and each detection, so that results of earlier ones are ignored. */
+  /** Incremented for each image and each detection, so that results of earlier ones are ignored. */
   #turn = 0;
   /** Incremented when the model on this device is switched on or off, so that an earlier start is ignored. */
   #deviceTurn = 0;
@@ -94,7 +94,7 @@ export class See {
     } catch (error) {
       this.#detectorsFailed = true;
       if (this.#picture === null) {
-        // With a picture, the failure of its detection is shown instead.
+        // With an image, the failure of its detection is shown instead.
         this.notice.show(failureOf(error), () => void this.#loadDetectors());
       }
     }
@@ -105,7 +105,7 @@ export class See {
     return this.#choice.find(({ task }) => task === this.detectors.chosen);
   }
 
-  /** Select a detector and run it on the current picture. */
+  /** Select a detector and run it on the current image. */
   #choose(task: string): void {
     this.detectors.chosen = task;
     this.#labels = null;
@@ -122,7 +122,7 @@ export class See {
       if (await this.#camera.start(id)) {
         this.#discard();
         this.#stage.showCamera();
-        this.#results.clear("Point the camera at something and take the picture.");
+        this.#results.clear("Point the camera at something and take the image.");
         this.#controls.cameraOn(await this.#camera.choices());
       }
     } catch (error) {
@@ -139,11 +139,11 @@ export class See {
     this.#results.clear(BEFORE);
   }
 
-  /** Show a picture from `source` and detect objects in it. */
+  /** Show an image from `source` and detect objects in it. */
   async #read(source: () => Promise<Picture>): Promise<void> {
     this.notice.clear();
     this.#discard();
-    this.#results.clear("Reading the picture...");
+    this.#results.clear("Reading the image...");
     const turn = this.#turn;
     try {
       const picture = await source();
@@ -234,7 +234,7 @@ export class See {
       if (current()) {
         this.#fail(error, () => void this.#detect());
         if (this.#deviceResult === null) {
-          this.#results.clear("The picture could not be processed.");
+          this.#results.clear("The image could not be processed.");
         }
       }
     }
@@ -368,7 +368,7 @@ export class See {
     return detections.filter(({ score }) => score >= this.#results.minScore);
   }
 
-  /** Discard the current picture, its results and its correction. */
+  /** Discard the current image, its results and its correction. */
   #discard(): void {
     this.#turn += 1;
     this.#picture = null;

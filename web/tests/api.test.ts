@@ -47,7 +47,7 @@ async function kindOf(work: Promise<unknown>): Promise<string> {
   );
 }
 
-test("a picture is sent as JSON with a bearer token", async () => {
+test("an image is sent as JSON with a bearer token", async () => {
   service.answer = () =>
     Response.json([{ prediction: [[3, 0.9, 0.1, 0.2, 0.3, 0.4]] }], { headers: { "x-model-version": "7" } });
   const answer = await service.api.detect("objects", `${"x".repeat(300)}.jpg`, "QUJD");

@@ -28,16 +28,16 @@ test("a small box can be moved, even with a large reach", () => {
 
 test.each<[string, Grip, number, number, number[]]>([
   ["the whole box", { x: 0, y: 0 }, 0.1, -0.1, [0.3, 0.3, 0.7, 0.7]],
-  ["the whole box, up to the picture's edge", { x: 0, y: 0 }, 9, -9, [0.6, 0, 1, 0.4]],
+  ["the whole box, up to the image's edge", { x: 0, y: 0 }, 9, -9, [0.6, 0, 1, 0.4]],
   ["a corner", { x: 1, y: 1 }, 0.1, 0.1, [0.2, 0.4, 0.7, 0.9]],
   ["only one edge", { x: -1, y: 0 }, -0.1, 0.3, [0.1, 0.4, 0.6, 0.8]],
   ["an edge, up to the opposite one", { x: 0, y: -1 }, 0.3, 0.9, [0.2, 0.8 - SHORTEST, 0.6, 0.8]],
-  ["an edge, up to the picture's", { x: 1, y: 0 }, 9, 0, [0.2, 0.4, 1, 0.8]],
+  ["an edge, up to the image's", { x: 1, y: 0 }, 9, 0, [0.2, 0.4, 1, 0.8]],
 ])("the pointer moves %s", (_, grip, x, y, expected) => {
   expect(rounded(dragged(BOX, grip, { x, y }))).toEqual(expected);
 });
 
-test("a box is drawn from any corner, and has an area even at the picture's edge", () => {
+test("a box is drawn from any corner, and has an area even at the image's edge", () => {
   expect(rounded(spanned({ x: 0.6, y: 0.8 }, { x: 0.2, y: 0.4 }))).toEqual([0.2, 0.4, 0.6, 0.8]);
   expect(rounded(spanned({ x: 1.2, y: -0.5 }, { x: 1, y: 0 }))).toEqual([1 - SHORTEST, 0, 1, SHORTEST]);
 });
@@ -91,13 +91,13 @@ async function kindOf(work: Promise<unknown>): Promise<string> {
 const CORRECTION = { task: "objects", version: "7", boxes: BOXES };
 const file = async () => "QUJD";
 
-test("refers to a picture that the service has stored", async () => {
+test("refers to an image that the service has stored", async () => {
   const { api, requests } = service(() => Response.json({ id: "a", task: "objects", status: "PENDING" }));
   expect(await api.correct(CORRECTION, "p", file)).toBe("PENDING");
   expect(requests).toEqual([["/feedback", { picture: "p", task: "objects", version: "7", objects: ROWS }]]);
 });
 
-test("sends the picture if the service no longer has it", async () => {
+test("sends the image if the service no longer has it", async () => {
   const { api, requests } = service((_, body) =>
     "picture" in (body as object) ? problem(404)() : Response.json({ status: "ACCEPTED" }),
   );

@@ -1,4 +1,4 @@
-/** Drawings: rendered like LEAF's pictures, stored in the browser, exported in LEAF's format. */
+/** Drawings: rendered like LEAF's images, stored in the browser, exported in LEAF's format. */
 
 import "fake-indexeddb/auto";
 import { IDBFactory } from "fake-indexeddb";
@@ -148,7 +148,7 @@ test("uses only drawings of letters that the task knows, with the task's classes
   expect([x[0], Math.max(...x)]).toEqual([0, 1]); // the task's values for paper and ink
 });
 
-test("a letter fills the smaller pictures of a task", () => {
+test("a letter fills the smaller images of a task", () => {
   const task = handwritingOf(DIGITS) as Handwriting;
   const { x } = examplesOf([{ id: 1, letter: "1", pixels: pictureOf([UPRIGHT]) }], task);
   const rows = Array.from({ length: 8 }, (_, row) => [...x.subarray(8 * row, 8 * row + 8)]);
@@ -160,11 +160,11 @@ test("a letter fills the smaller pictures of a task", () => {
 });
 
 test.each([
-  ["pictures in colour", { x: { ...DIGITS.x, shape: [8, 8, 3] } }],
+  ["images in colour", { x: { ...DIGITS.x, shape: [8, 8, 3] } }],
   ["numbers", { labels: [] }],
   ["boxes", { y: [DIGITS.y[0], DIGITS.y[0]] }],
   ["named objects", { labels: ["Cat", "Dog"] }],
-  ["pictures without ink", { preprocessing: {} }],
+  ["images without ink", { preprocessing: {} }],
 ])("a task with %s is not handwriting", (_, changed) => {
   expect(handwritingOf({ ...DIGITS, ...changed })).toBeNull();
 });

@@ -22,7 +22,7 @@ test("finds the kinds in the source", () => {
 });
 
 test.each(KINDS)("the message for %s has whole sentences", (kind) => {
-  for (const facts of [{}, { status: 418, seconds: 5, detail: "the picture is damaged" }]) {
+  for (const facts of [{}, { status: 418, seconds: 5, detail: "the image is damaged" }]) {
     const { text } = messageFor(new Failure(kind, facts));
     expect(text).toMatch(/^[A-Z].*(?:[.]|edgetrain\/detect\.|edgetrain web publish|edgetrain setup)$/);
     expect(text).not.toMatch(/undefined|null|NaN|\[object/);
@@ -57,10 +57,10 @@ describe("error responses of the API", () => {
 
   test("shows the service's own message", () => {
     const body = {
-      error: { code: "picture_damaged", message: "the picture is damaged: it cannot be decoded completely" },
+      error: { code: "picture_damaged", message: "the image is damaged: it cannot be decoded completely" },
     };
     expect(messageOf(400, body).text).toBe(
-      "The service refused the picture: the picture is damaged: it cannot be decoded completely.",
+      "The service refused the image: the image is damaged: it cannot be decoded completely.",
     );
   });
 
@@ -74,7 +74,7 @@ describe("error responses of the API", () => {
   });
 
   test.each([null, "an error page", [], { error: null }, { error: "text" }, { message: 7 }])("the body %j", (body) => {
-    expect(messageOf(400, body).text).toBe("The service refused the picture.");
+    expect(messageOf(400, body).text).toBe("The service refused the image.");
   });
 });
 

@@ -1,4 +1,4 @@
-/** The positions of names, texts, picture sizes, and the comparison of two detectors. */
+/** The positions of names, texts, image sizes, and the comparison of two detectors. */
 
 import { expect, test } from "vitest";
 import { agreement, relabelled } from "../src/detection/agreement";
@@ -62,7 +62,7 @@ test("a name larger than the stage starts at its corner", () => {
 });
 
 test.each([
-  [box(0, 0, 1, 1), "fills the picture"],
+  [box(0, 0, 1, 1), "fills the image"],
   [box(0.4, 0.4, 0.6, 0.6), "in the middle"],
   [box(0, 0, 0.2, 0.2), "top left"],
   [box(0.8, 0.4, 1, 0.6), "right"],
@@ -162,7 +162,7 @@ test("tries the largest size first, then lower quality, then smaller sizes", () 
   expect(attempts({ width: 1024, height: 768 })[0]).toEqual({ size: { width: 1024, height: 768 }, quality: 1 });
 });
 
-test("mentions scaling only if a picture was scaled", () => {
+test("mentions scaling only if an image was scaled", () => {
   const picture = {
     blob: new Blob(),
     name: "x.jpg",
@@ -171,7 +171,7 @@ test("mentions scaling only if a picture was scaled", () => {
     scaledFrom: { width: 8192, height: 6144 },
   };
   expect(scaledHint(picture)).toBe(
-    "The picture was too large for the service and was scaled in the browser, from 8192 x 6144 to 4096 x 3072 pixels.",
+    "The image was too large for the service and was scaled in the browser, from 8192 x 6144 to 4096 x 3072 pixels.",
   );
   expect(scaledHint({ ...picture, scaledFrom: null })).toBeNull();
 });

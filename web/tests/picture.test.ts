@@ -1,9 +1,9 @@
-/** Decoding pictures. */
+/** Decoding images. */
 
 import { afterEach, expect, test, vi } from "vitest";
 import { upright } from "../src/picture";
 
-const FILE = new Blob(["a picture"]);
+const FILE = new Blob(["an image"]);
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -20,7 +20,7 @@ test("decodes without options if the browser rejects them", async () => {
   expect(await upright(FILE)).toBe("upright");
 });
 
-test("does not retry a file that is not a picture", async () => {
+test("does not retry a file that is not an image", async () => {
   const decode = vi.fn(async () => {
     throw new DOMException("", "InvalidStateError");
   });

@@ -29,7 +29,7 @@ const FILES = cases<File>("safetensors").map(({ tensors, metadata, expected }) =
   bytes: new Uint8Array(Buffer.from(expected, "base64")),
 }));
 
-test("letters and pictures equal FEMNIST's", () => {
+test("letters and images equal FEMNIST's", () => {
   const [task] = cases<{ labels: string[]; shape: number[] }>("handwriting");
   expect(task?.labels).toEqual(LETTERS);
   expect(task?.shape).toEqual([SIDE, SIDE, 1]);

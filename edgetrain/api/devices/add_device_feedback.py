@@ -1,4 +1,4 @@
-"""`POST /device/feedback`: store a picture from a device with the objects that it detected, for correction and training."""
+"""`POST /device/feedback`: store an image from a device with the objects that it detected, for correction and training."""
 
 from collections.abc import Callable
 from datetime import datetime
@@ -20,13 +20,13 @@ EXPECTED: Final = '{"file": "<data URL or base64>", "task": "objects", "version"
 def add_device_feedback(
     devices: DeviceStore, store: FeedbackStore, catalogue: Catalogue, now: Callable[[], datetime], request: Request
 ) -> Response:
-    """Store a device's feedback as `POST /feedback` stores that of people. Sending the same picture twice stores it once.
+    """Store a device's feedback as `POST /feedback` stores that of people. Sending the same image twice stores it once.
 
-    Devices may not read what others sent, so a device sends the picture itself and not a picture id.
+    Devices may not read what others sent, so a device sends the image itself and not an image id.
 
     Raises:
         RequestRefused: the body is wrong, names something that does not exist, the token was used before, or the device is suspended.
-        PictureInvalid: the bytes are not an accepted picture.
+        PictureInvalid: the bytes are not an accepted image.
     """
     parameters(request)
     check_not_suspended(request)

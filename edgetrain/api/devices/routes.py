@@ -128,10 +128,10 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     "AddDeviceFeedback": ApiRoute(
         "POST /device/feedback",
         "devices",
-        "Send a picture of the device with its detections",
+        "Send an image of the device with its detections",
         {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
         ("client_set_aside", *CHANGING, *FEEDBACK),
-        "Like `POST /feedback`, but with the picture itself and the device as its source.",
+        "Like `POST /feedback`, but with the image itself and the device as its source.",
         scopes=(),
         for_devices=True,
         body=messages.DeviceFeedbackRequest,

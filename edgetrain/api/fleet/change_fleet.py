@@ -16,7 +16,7 @@ from edgetrain.stores.waiting import WaitingTasks
 
 
 def suspend_device(fleet: Fleet, request: Request) -> Response:
-    """Keep a device from training and from sending pictures."""
+    """Keep a device from training and from sending images."""
     row = _device(fleet, request)
     _check_not_revoked(row.name, row.revoked_at)
     return fresh(*fleet.device_entries([fleet.devices.suspend(row.device, _now(fleet))]))

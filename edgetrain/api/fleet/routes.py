@@ -120,7 +120,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     ),
     "SuspendDevice": _route(
         "POST /devices/{device}/suspend",
-        "Keep a device from training and from sending pictures",
+        "Keep a device from training and from sending images",
         DEVICE,
         "device_not_found",
         "revoked",

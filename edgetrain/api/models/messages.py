@@ -24,7 +24,7 @@ class ModelEntry(Contract):
     task: Identifier
     versions: int = Field(ge=1, description="Their number.")
     newest: int = Field(ge=1)
-    is_detector: bool = Field(description="True if the newest version finds objects in pictures.")
+    is_detector: bool = Field(description="True if the newest version finds objects in images.")
     endpoint: ServedVersion | None
     rollout: RolloutDocument | None
 

@@ -1,1 +1,1 @@
-"""The routes that detect objects in pictures, and take and review feedback."""
+"""The routes that detect objects in images, and take and review feedback."""

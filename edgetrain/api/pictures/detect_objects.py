@@ -1,4 +1,4 @@
-"""`POST /detections`: store the picture, send it to the endpoint, and return the detections."""
+"""`POST /detections`: store the image, send it to the endpoint, and return the detections."""
 
 import uuid
 from typing import Final
@@ -12,7 +12,7 @@ from edgetrain.api.queries import DetectionQuery
 from edgetrain.detection.pictures import JPEG, PNG, media_type, shrink
 from edgetrain.support.telemetry import Measures
 
-#: Media type -> file extension of the picture's key.
+#: Media type -> file extension of the image's key.
 EXTENSIONS: Final = {JPEG: "jpg", PNG: "png"}
 PICTURE_ID: Final = "X-Picture-Id"
 
@@ -20,16 +20,16 @@ PICTURE_ID: Final = "X-Picture-Id"
 def detect_objects(
     pictures: PictureStore | None, endpoints: Endpoints, measures: Measures, request: Request
 ) -> Response:
-    """Detect the objects in the picture, best first. `pictures` is None if pictures are not stored.
+    """Detect the objects in the image, best first. `pictures` is None if images are not stored.
 
-    The request is checked and the picture decoded before anything is stored. The picture is stored unchanged before the endpoint is called,
+    The request is checked and the image decoded before anything is stored. The image is stored unchanged before the endpoint is called,
     or, on the shared endpoint, after its answer has shown that the task is a detector.
     The endpoint receives it upright and at most 1024 pixels wide or high.
 
     Raises:
         RequestRefused: a parameter, the body or `file` is wrong, or no such detector is served.
-        PictureInvalid: the bytes are not an accepted picture.
-        ServiceBusy: the picture cannot be stored, or the endpoint does not answer.
+        PictureInvalid: the bytes are not an accepted image.
+        ServiceBusy: the image cannot be stored, or the endpoint does not answer.
     """
     query = read_query(request, DetectionQuery)
     task = checked_task(query.task)
@@ -48,7 +48,7 @@ def detect_objects(
 
 
 def _keep(pictures: PictureStore, body: bytes, name: str) -> str:
-    """Store the picture under a new id and return the id."""
+    """Store the image under a new id and return the id."""
     kind = media_type(body) or JPEG
     picture_id = str(uuid.uuid4())
     pictures.keep(

@@ -1,4 +1,4 @@
-"""`GET /feedback/{task}/{id}`: return one piece of feedback with the URL of its picture."""
+"""`GET /feedback/{task}/{id}`: return one piece of feedback with the URL of its image."""
 
 from collections.abc import Callable
 from datetime import datetime, timedelta
@@ -15,7 +15,7 @@ from edgetrain.stores.central.feedback import FeedbackStore
 
 
 def get_feedback(store: FeedbackStore, now: Callable[[], datetime], request: Request) -> Response:
-    """Return the feedback and a URL of its picture that is valid for 15 minutes.
+    """Return the feedback and a URL of its image that is valid for 15 minutes.
 
     Raises:
         RequestRefused: the caller is not a reviewer, or there is no feedback with this id.

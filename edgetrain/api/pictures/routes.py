@@ -1,4 +1,4 @@
-"""Routes for pictures: detections, and corrections with their review."""
+"""Routes for images: detections, and corrections with their review."""
 
 from typing import Annotated, Final
 
@@ -40,13 +40,13 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     "DetectObjects": ApiRoute(
         "POST /detections",
         "detections",
-        "Detect objects in a picture",
+        "Detect objects in an image",
         {
             200: Reply(
                 "The detections, sorted by score from high to low. The list may be empty",
                 Annotated[list[messages.Prediction], Field(min_length=1, max_length=1)],
                 {
-                    "X-Picture-Id": "Id of the stored picture; absent if pictures are not stored",
+                    "X-Picture-Id": "Id of the stored image; absent if images are not stored",
                     "X-Model-Version": "The model version of the endpoint",
                 },
                 samples.PREDICTION,
@@ -61,8 +61,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             *OF_TASK,
         ),
         f"JPEG or PNG by content, at most {limits.PICTURE_BYTES} bytes and {limits.PICTURE_SIDE} pixels a side. EXIF's orientation is "
-        "respected: coordinates are those of the upright picture. The picture is stored for a day under the id in "
-        "`X-Picture-Id`, unless the deployment does not store pictures.",
+        "respected: coordinates are those of the upright image. The image is stored for a day under the id in "
+        "`X-Picture-Id`, unless the deployment does not store images.",
         query=queries.DetectionQuery,
         body=messages.DetectionRequest,
         example={"name": "sample.jpg", "file": f"data:image/jpeg;base64,{samples.PICTURE}"},
@@ -80,15 +80,15 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     "SendFeedback": ApiRoute(
         "POST /feedback",
         "feedback",
-        "Send a picture with corrected boxes",
+        "Send an image with corrected boxes",
         {200: Reply("The feedback is stored", messages.FeedbackReceipt)},
         ("sent_picture_not_found", *FEEDBACK),
-        "Refer to the picture by the `X-Picture-Id` of a response, or send it as `file`. It is stored until the operator deletes it, "
+        "Refer to the image by the `X-Picture-Id` of a response, or send it as `file`. It is stored until the operator deletes it, "
         "and used for training after a reviewer has accepted it.",
         CONTRIBUTORS,
         body=messages.FeedbackRequest,
         example=samples.CORRECTION,
-        # The picture is copied from those that expire. Its classes are those of a version.
+        # The image is copied from those that expire. Its classes are those of a version.
         records=NAMELESS,
         function=Function(
             variables=(MODELS, DATA, STATE_TABLE),
@@ -120,8 +120,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
     "GetFeedback": ApiRoute(
         "GET /feedback/{task}/{id}",
         "feedback",
-        "One piece of feedback with a URL for its picture",
-        {200: Reply("The boxes and the URL of the picture", messages.FeedbackShown)},
+        "One piece of feedback with a URL for its image",
+        {200: Reply("The boxes and the URL of the image", messages.FeedbackShown)},
         ("feedback_not_found", "not_a_reviewer", *OF_TASK),
         FOR_REVIEWERS,
         REVIEWERS,

@@ -1,4 +1,4 @@
-"""`POST /feedback`: store a picture with its correct objects, for review and training."""
+"""`POST /feedback`: store an image with its correct objects, for review and training."""
 
 import hashlib
 import json
@@ -23,18 +23,18 @@ from edgetrain.text.values import whole_of
 
 EXPECTED: Final = (
     '{"picture": "<X-Picture-Id>", "task": "objects", "version": "1", "objects": [[class, xmin, ymin, xmax, ymax], ...]}, '
-    'or "file" instead of "picture" if the picture is not stored'
+    'or "file" instead of "picture" if the image is not stored'
 )
 FIELDS: Final = ("picture", "file", "task", "version", "objects")
 PERSON: Final = "person"
 UUID: Final = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-#: Ids are hashes of the content: the same correction of the same picture has the same id.
+#: Ids are hashes of the content: the same correction of the same image has the same id.
 NAMESPACE: Final = uuid.UUID("0c1d7c1e-6c62-4b7a-9d0e-3f0f5f0e7a51")
 
 
 @dataclass(frozen=True, kw_only=True)
 class Correction:
-    """A correction as sent: a picture by its id or as bytes, and its objects, which are not checked yet."""
+    """A correction as sent: an image by its id or as bytes, and its objects, which are not checked yet."""
 
     task: str
     version: int
@@ -50,7 +50,7 @@ def send_feedback(
 
     Raises:
         RequestRefused: the body is wrong, or names something that does not exist.
-        PictureInvalid: the bytes are not an accepted picture.
+        PictureInvalid: the bytes are not an accepted image.
     """
     parameters(request)
     correction = correction_of(json_object(request.body, EXPECTED))
@@ -75,7 +75,7 @@ def correction_of(body: dict[str, Any], expected: str = EXPECTED) -> Correction:
         raise body_invalid('the body has both "picture" and "file"', expected)
     if "picture" not in body and "file" not in body:
         raise RequestRefused(
-            'the body has neither "picture" nor "file": expected the X-Picture-Id of a response, or the picture itself',
+            'the body has neither "picture" nor "file": expected the X-Picture-Id of a response, or the image itself',
             code="file_missing",
         )
     task, version, picture_id = body["task"], body["version"], body.get("picture")
@@ -98,15 +98,15 @@ def add_feedback(
     """Store a correction and return its row; `source` is `person` or `device:<id>`. Sending it twice stores it once.
 
     Raises:
-        RequestRefused: there is no such version or picture, or the objects do not fit the picture.
-        PictureInvalid: the bytes are not an accepted picture.
+        RequestRefused: there is no such version or image, or the objects do not fit the image.
+        PictureInvalid: the bytes are not an accepted image.
     """
     task, version = correction.task, correction.version
     catalogue.manifest_bytes(task, version)
     labels = catalogue.labels(task, version)
     objects = checked_objects(correction.objects, labels)
     body = correction.file if correction.picture_id is None else _incoming(store, correction.picture_id)
-    seen = shrink(body)  # decodes the picture, and returns its size once it is upright
+    seen = shrink(body)  # decodes the image, and returns its size once it is upright
     kind = media_type(body) or JPEG
     sha256 = hashlib.sha256(body).hexdigest()
     feedback_id = str(uuid.uuid5(NAMESPACE, json.dumps([task, version, sha256, objects])))
@@ -127,13 +127,13 @@ def add_feedback(
 
 
 def _incoming(store: FeedbackStore, picture_id: str) -> bytes:
-    """Return a picture that was sent to POST /detections."""
+    """Return an image that was sent to POST /detections."""
     try:
         if UUID.fullmatch(picture_id):
             return store.incoming(picture_id)
     except ObjectNotFound:
         pass
     raise RequestRefused(
-        f"picture {shown(picture_id)} does not exist or has expired: expected an X-Picture-Id of the last day, or the picture as file",
+        f"image {shown(picture_id)} does not exist or has expired: expected an X-Picture-Id of the last day, or the image as file",
         code="sent_picture_not_found",
     )

@@ -1,4 +1,4 @@
-"""Read the picture of a request: base64 in a JSON body, or the body itself. This module decodes no pixels."""
+"""Read the image of a request: base64 in a JSON body, or the body itself. This module decodes no pixels."""
 
 import binascii
 import re
@@ -38,7 +38,7 @@ class SentPicture:
 
 
 def sent_picture(request: Request) -> SentPicture:
-    """Return the picture of a request.
+    """Return the image of a request.
 
     Raises:
         RequestRefused: the content type is not supported, the JSON is invalid, or `file` is not base64.
@@ -96,7 +96,7 @@ def decode_file(file: Any) -> bytes:
     """Decode the field `file` of a JSON body: a data URL, or base64.
 
     Raises:
-        RequestRefused: it is neither, or larger than a picture may be.
+        RequestRefused: it is neither, or larger than an image may be.
     """
     if not isinstance(file, str):
         raise _no_base64("is not text")
@@ -111,7 +111,7 @@ def decode_base64(text: str) -> bytes:
     """Decode base64: plain or URL-safe, padded or not, with or without line breaks.
 
     Raises:
-        RequestRefused: it is not base64, or larger than a picture may be.
+        RequestRefused: it is not base64, or larger than an image may be.
     """
     if not text.isascii():
         raise _no_base64("has invalid characters")
@@ -125,7 +125,7 @@ def decode_base64(text: str) -> bytes:
     size = len(plain) * 3 // 4
     if size > limits.PICTURE_BYTES:
         raise RequestRefused(
-            f"the picture has {size} bytes: expected at most {limits.PICTURE_BYTES}", code="picture_too_large"
+            f"the image has {size} bytes: expected at most {limits.PICTURE_BYTES}", code="picture_too_large"
         )
     return binascii.a2b_base64(plain + b"=" * (-len(plain) % 4))
 
@@ -141,9 +141,7 @@ def _from_object(document: dict[str, Any]) -> SentPicture:
             code="name_invalid",
         )
     if "file" not in document:
-        raise RequestRefused(
-            'the body has no "file": expected the picture as a data URL or base64', code="file_missing"
-        )
+        raise RequestRefused('the body has no "file": expected the image as a data URL or base64', code="file_missing")
     return SentPicture(decode_file(document["file"]), name)
 
 

@@ -13,7 +13,7 @@ from edgetrain.errors import RequestRefused
 JSON: Final = "application/json"
 CSV: Final = "text/csv"
 BINARY: Final = "application/octet-stream"
-#: Content type -> the one that the endpoint gets. A picture's format is detected from its content.
+#: Content type -> the one that the endpoint gets. An image's format is detected from its content.
 TYPES: Final = {
     JSON: JSON,
     **dict.fromkeys((CSV, BINARY, "application/csv", "application/vnd.ms-excel"), CSV),  # the last is Windows's name
@@ -36,12 +36,12 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
     if len(body) > limits.PREDICTION_BYTES:
         raise RequestRefused(
             f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}; "
-            "send fewer rows at once, or a smaller picture",
+            "send fewer rows at once, or a smaller image",
             code="input_too_large",
         )
     kind = _media_type(request)
     if not body:
-        raise RequestRefused("the body is empty: expected JSON, a CSV file or a picture", code="input_invalid")
+        raise RequestRefused("the body is empty: expected JSON, a CSV file or an image", code="input_invalid")
     reply = endpoints.predict(query.task, body, kind, min_score=query.min_score, max_detections=query.max_detections)
     version = {} if reply.version is None else {MODEL_VERSION: reply.version}
     return Response(200, reply.body, {"Cache-Control": NO_STORE, **version})

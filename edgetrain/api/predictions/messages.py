@@ -17,7 +17,7 @@ class PredictionQuery(Contract):
     task: TaskName = Field(description="The task whose live version answers", examples=["objects"])
     min_score: float | None = Field(default=None, ge=0, le=1, description="Only for detectors: minimum score")
     max_detections: int | None = Field(
-        default=None, ge=1, le=limits.MAX_DETECTIONS, description="Only for detectors: maximum number in a picture"
+        default=None, ge=1, le=limits.MAX_DETECTIONS, description="Only for detectors: maximum number in an image"
     )
 
 
@@ -26,7 +26,7 @@ class PredictionRequest(Contract):
 
     instances: list[dict[str, Any] | list[Any]] = Field(
         min_length=1,
-        description='Rows by column name (null is a gap), nested or flat lists of numbers, or pictures {"data": "<base64>"}.',
+        description='Rows by column name (null is a gap), nested or flat lists of numbers, or images {"data": "<base64>"}.',
     )
 
 

@@ -10,7 +10,7 @@ from edgetrain.contracts import Contract
 from edgetrain.support.grants import Access, ExecutionAction, Rows
 from edgetrain.support.layer_names import Extra
 
-#: One whole vCPU: a picture is decoded, scaled and encoded again while the caller waits.
+#: One whole vCPU: an image is decoded, scaled and encoded again while the caller waits.
 DETECT_MB: Final = limits.LAMBDA_VCPU_MB
 SMALL_MB: Final = 512
 

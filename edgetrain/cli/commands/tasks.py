@@ -75,7 +75,7 @@ def show(
         console.emit(document)
         return
     for_own = chosen.model_for(is_generated=False)
-    by_data = f" (your pictures decide the default; this table shows {document.models[0]}, and --model another)"
+    by_data = f" (your images decide the default; this table shows {document.models[0]}, and --model another)"
     rows = [
         ("task", document.name),
         ("title", document.title),

@@ -121,7 +121,7 @@ def demonstrate(out: Path, *, stays: bool) -> "SeenDocument":
             say(f"{PERSON} can sign in to the web app, {MACHINE} can get tokens for the API")
         with steps.step("Send three photographs to the API") as say:
             looked = tuple(_look(connection, pictures, out, say))
-        with steps.step("Sign in to the web app with a browser, and take a picture") as say:
+        with steps.step("Sign in to the web app with a browser, and take an image") as say:
             screenshots = _browse(program, url, person, pictures, out, say)
         if stays:
             _stay(url, person)

@@ -35,16 +35,16 @@ class SeePage:
     def choose(self, picture: Path) -> None:
         """Choose an image file, once the page is ready."""
         self.page.locator("#workbench").wait_for()
-        self.page.get_by_label("Choose a picture").set_input_files(picture)
+        self.page.get_by_label("Choose an image").set_input_files(picture)
 
     def use_camera(self) -> None:
-        """Open the camera and wait for its picture."""
+        """Open the camera and wait for its image."""
         self.page.get_by_role("button", name="Use the camera").click()
-        self.page.get_by_role("button", name="Take the picture").wait_for()
+        self.page.get_by_role("button", name="Take the image").wait_for()
 
     def take(self) -> None:
-        """Take a picture with the camera."""
-        self.page.get_by_role("button", name="Take the picture").click()
+        """Take an image with the camera."""
+        self.page.get_by_role("button", name="Take the image").click()
 
     def run_on_this_device(self) -> None:
         """Turn on the model in the browser, and wait for the detections of both models."""

@@ -16,16 +16,16 @@ def show(result: "Int8Document") -> None:
     """Print both models' scores, and a warning if int8 has lost more than usual."""
     if not result.test_pictures:
         console.note(
-            "Its AP was not measured, because no other pictures have boxes: give --pictures a folder in COCO, VOC or YOLO format."
+            "Its AP was not measured, because no other images have boxes: give --pictures a folder in COCO, VOC or YOLO format."
         )
     else:
         both = {"float": result.float_metrics, "int8": result.metrics}
         rows = [(name, *(f"{metrics[metric]:.3f}" for metric in NAMES)) for name, metrics in both.items()]
-        console.table((f"{result.test_pictures:,} test pictures", *NAMES.values()), rows, right=(*NAMES.values(),))
+        console.table((f"{result.test_pictures:,} test images", *NAMES.values()), rows, right=(*NAMES.values(),))
         lost = {name: round(100 * (result.float_metrics[key] - result.metrics[key]), 1) for key, name in NAMES.items()}
         if much := [f"{points} points of {name}" for name, points in lost.items() if points > USUAL_LOSS]:
             console.note(
-                f"Warning: int8 loses {' and '.join(much)}, more than {USUAL_LOSS}. Calibrate it on more typical pictures with "
-                "--pictures DIR, or use the float model. On few test pictures, the difference may be chance."
+                f"Warning: int8 loses {' and '.join(much)}, more than {USUAL_LOSS}. Calibrate it on more typical images with "
+                "--pictures DIR, or use the float model. On few test images, the difference may be chance."
             )
     console.note("It was run on this machine's processor: no accelerator was tried.")

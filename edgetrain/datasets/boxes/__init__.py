@@ -1,1 +1,1 @@
-"""Read pictures with boxes: COCO, Pascal VOC and YOLO, and what these formats share."""
+"""Read images with boxes: COCO, Pascal VOC and YOLO, and what these formats share."""

@@ -1,4 +1,4 @@
-"""Check and yield the pictures of a data set with boxes, whichever format its annotations have."""
+"""Check and yield the images of a data set with boxes, whichever format its annotations have."""
 
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -28,10 +28,10 @@ from edgetrain.limits import DETECTION_SIDE
 from edgetrain.support.cores import usable_cores
 from edgetrain.text.remarks import Remarks
 
-#: Pictures that are processed together, and those that show how a file treats EXIF's orientation.
+#: Images that are processed together, and those that show how a file treats EXIF's orientation.
 AT_ONCE: Final = 256
 SAMPLE: Final = 100
-#: How far boxes extend beyond a picture, as a fraction, if its size was recorded before the rotation and the boxes after it.
+#: How far boxes extend beyond an image, as a fraction, if its size was recorded before the rotation and the boxes after it.
 BEYOND: Final = 0.02
 
 INVALID: Final = "Skipped images that cannot be read"
@@ -43,10 +43,10 @@ UPRIGHT: Final = "Images with an EXIF orientation, whose boxes are applied to th
 
 
 class AnnotatedFolder(PictureCollection):
-    """The subsets that a format's reader found in `source`, with their pictures in `folder`. The constructor checks which of them exist.
+    """The subsets that a format's reader found in `source`, with their images in `folder`. The constructor checks which of them exist.
 
-    With `clients`, the pictures are spread evenly over that many clients, always in the same way. Otherwise a picture's client is its
-    `camera` (an extension of COCO), or the first folder that not all paths share; pictures with neither are spread. No client may have more
+    With `clients`, the images are spread evenly over that many clients, always in the same way. Otherwise an image's client is its
+    `camera` (an extension of COCO), or the first folder that not all paths share; images with neither are spread. No client may have more
     than `most_pictures`. `classes` are those of a task that defines its own; otherwise the categories are the classes. `left_out` has the
     reader's remarks.
     """
@@ -55,7 +55,7 @@ class AnnotatedFolder(PictureCollection):
     no_boxes: ClassVar[str]
     #: The remark about objects that are neither learned nor counted as errors.
     ignored: ClassVar[str] = "Crowd regions, which are ignored in training"
-    #: Whether boxes are fractions of the upright picture, and not pixels.
+    #: Whether boxes are fractions of the upright image, and not pixels.
     in_fractions: ClassVar[bool] = False
     #: The name of the public data set that the files belong to, if `--dataset` found them.
     dataset: str = ""
@@ -84,7 +84,7 @@ class AnnotatedFolder(PictureCollection):
         except DataFileInvalid as error:
             raise DataFileInvalid(f"{source}: {error}") from error
         splits = {picture.split for picture in self._pictures}
-        #: Whether the data set has its own test pictures.
+        #: Whether the data set has its own test images.
         self.has_test = Split.TEST in splits
         self.has_validation = Split.VALIDATION in splits
         has_area = (self._annotations["box"][:, 2:] > 0).all(1)
@@ -94,11 +94,11 @@ class AnnotatedFolder(PictureCollection):
 
     @property
     def notes(self) -> Sequence[str]:
-        """Return what was left out or changed when the pictures were last read."""
+        """Return what was left out or changed when the images were last read."""
         return [*self._left_out.sentences(), *self._seen.sentences()]
 
     def description(self) -> Mapping[str, Any]:
-        """Return the annotations by their hash, and the pictures by their names, sizes, clients and splits."""
+        """Return the annotations by their hash, and the images by their names, sizes, clients and splits."""
         annotated = hashlib.sha256(f"{self._frame.name} {self._from_label_studio}".encode())
         annotated.update(np.ascontiguousarray(self._annotations).view(np.uint8).data)
         listed = hashlib.sha256()
@@ -117,9 +117,9 @@ class AnnotatedFolder(PictureCollection):
         return sorted({picture.client for picture in self._pictures})
 
     def __iter__(self) -> Iterator[AnnotatedPicture]:
-        """Yield the pictures, client by client, sorted by split and id. Pictures that are useless for training are left out.
+        """Yield the images, client by client, sorted by split and id. Images that are useless for training are left out.
 
-        If this leaves a client without training pictures, its other pictures go to a neighbour in the list of clients.
+        If this leaves a client without training images, its other images go to a neighbour in the list of clients.
         """
         self._seen = Remarks()
         client, waiting = "", list[AnnotatedPicture]()
@@ -175,7 +175,7 @@ class AnnotatedFolder(PictureCollection):
             return PictureInvalid(error.strerror or str(error))
 
     def _find_frame(self) -> tuple[bool, Frame]:
-        """Find out from some pictures whether sizes and boxes refer to the rotated picture, and whether Label Studio wrote them."""
+        """Find out from some images whether sizes and boxes refer to the rotated image, and whether Label Studio wrote them."""
         turned, beyond = False, False
         for place in range(0, len(self._pictures), -(-len(self._pictures) // SAMPLE)):
             picture, header = self._pictures[place], self._header(self._pictures[place])
@@ -192,7 +192,7 @@ class AnnotatedFolder(PictureCollection):
         return self._annotations[self._ends[place] : self._ends[place + 1]]
 
     def _annotated(self, place: int, header: Header | PictureInvalid) -> AnnotatedPicture | None:
-        """Return the upright picture with its objects; None, with a remark, if it is useless for training."""
+        """Return the upright image with its objects; None, with a remark, if it is useless for training."""
         picture, annotations = self._pictures[place], self._annotations_of(place)
         if isinstance(header, PictureInvalid):
             self._seen.add(INVALID, f"{picture.path}: {header}")

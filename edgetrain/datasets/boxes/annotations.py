@@ -10,7 +10,7 @@ import numpy.typing as npt
 
 from edgetrain.text.values import number_of
 
-#: An object in a picture: the rows of its image and category, and its box (x, y, width, height) in pixels. `drawn`: as an outline.
+#: An object in an image: the rows of its image and category, and its box (x, y, width, height) in pixels. `drawn`: as an outline.
 THING: Final = np.dtype(
     [("id", "i8"), ("image", "i4"), ("category", "i4"), ("box", "f8", 4), ("crowd", "?"), ("drawn", "?")]
 )
@@ -61,7 +61,7 @@ class AnnotationTable:
 
 
 def each_once(annotations: Annotations) -> Annotations:
-    """Remove duplicates: objects in the same picture, with the same category and box. Merged files have them under two ids."""
+    """Remove duplicates: objects in the same image, with the same category and box. Merged files have them under two ids."""
     mixed = np.zeros(len(annotations), np.uint64)
     for numbers in (annotations["image"], annotations["category"], *annotations["box"].T):
         mixed = (mixed ^ numbers.astype(np.float64).view(np.uint64)) * MIXER

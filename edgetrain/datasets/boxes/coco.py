@@ -1,4 +1,4 @@
-"""Read COCO's format: one file of annotations and a folder of pictures, or a folder with such a pair for each split."""
+"""Read COCO's format: one file of annotations and a folder of images, or a folder with such a pair for each split."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -22,7 +22,7 @@ LABEL_STUDIO: Final = "Label Studio"
 class CocoFolder(AnnotatedFolder):
     """A COCO file and the folder of its `pictures`, or a folder with COCO files. See `AnnotatedFolder` for the other arguments.
 
-    The pictures of a folder's files are searched near those files, or below `pictures`.
+    The images of a folder's files are searched near those files, or below `pictures`.
     """
 
     kind: ClassVar[str] = "coco"

@@ -48,7 +48,7 @@ class Category:
 class Image:
     """An entry of `images`; missing fields are 0 or empty.
 
-    Edgetrain's own files name a picture by its content hash. `original_name` distinguishes two with the same content.
+    Edgetrain's own files name an image by its content hash. `original_name` distinguishes two with the same content.
     """
 
     id: int
@@ -155,7 +155,7 @@ class _Reader:
         return table.annotations()
 
     def _refuse_moved(self, rows: Places, annotated_rows: set[int], unknown: set[Key | None]) -> None:
-        """Refuse annotations whose image ids are shifted, because nearly all of them would be assigned to the wrong picture."""
+        """Refuse annotations whose image ids are shifted, because nearly all of them would be assigned to the wrong image."""
         if not unknown or not all(isinstance(key, int) for key in (*rows, *unknown)):
             return
         keys = np.fromiter(rows, np.int64, len(rows))

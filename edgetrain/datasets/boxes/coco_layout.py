@@ -1,4 +1,4 @@
-"""Find the COCO file of each split in a folder, and the folder with its pictures."""
+"""Find the COCO file of each split in a folder, and the folder with its images."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -13,7 +13,7 @@ from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below, folders_in
 from edgetrain.text.remarks import Remarks
 
-#: Words in the names of folders that hold pictures.
+#: Words in the names of folders that hold images.
 PICTURES: Final = frozenset({"images", "image", "imgs", "img", "jpegimages", "pictures", "photos", "data"})
 #: Words in the usual names of COCO files, apart from those for splits.
 ANNOTATIONS: Final = frozenset({"instances", "annotations", "coco"})
@@ -83,7 +83,7 @@ def _only(folder: Path, files: list[Path]) -> Path:
 
 
 def _candidates(base: Path, split: Split, words: set[str], depth: int = 2) -> Iterator[Path]:
-    """Yield folders that may have a split's pictures, the most specific first: `train2017`, `train/images`, `images`, `base`."""
+    """Yield folders that may have a split's images, the most specific first: `train2017`, `train/images`, `images`, `base`."""
     if depth:
         folders = folders_in(base)
         own = sorted(

@@ -1,4 +1,4 @@
-"""Read the files that Pascal VOC and YOLO have in common: a label file for each picture, and a list of pictures for each split."""
+"""Read the files that Pascal VOC and YOLO have in common: a label file for each image, and a list of images for each split."""
 
 import os
 from collections.abc import Collection, Iterable, Sequence
@@ -19,10 +19,10 @@ from edgetrain.text.option_words import option
 from edgetrain.text.remarks import Remarks
 from edgetrain.text.values import number_of
 
-#: Extensions of the pictures that can be read, and of all pictures: the others are found too, so that a remark can name the reason.
+#: Extensions of the images that can be read, and of all images: the others are found too, so that a remark can name the reason.
 READABLE: Final = frozenset({".jpg", ".jpeg", ".jpe", ".jfif", ".png"})
 PICTURES: Final = READABLE | {".bmp", ".gif", ".tif", ".tiff", ".webp", ".heic", ".avif"}
-#: Largest file of annotations or list of pictures.
+#: Largest file of annotations or list of images.
 MOST_BYTES: Final = 256 * 2**20
 NOT_UNICODE: Final = "Files that are not UTF-8, read in a detected code page ({} sets it)"
 NO_SPLIT: Final = "Skipped images that are in none of the splits"
@@ -84,7 +84,7 @@ class TextFiles:
 
 
 class LabelledPictures:
-    """Collects pictures with their objects, and returns them as one subset for each split."""
+    """Collects images with their objects, and returns them as one subset for each split."""
 
     def __init__(self) -> None:
         self._pictures: dict[Split, list[tuple[int, Path, tuple[int, int]]]] = {}
@@ -94,7 +94,7 @@ class LabelledPictures:
         self.names: dict[str, int] = {}
 
     def add(self, split: Split, picture: Path, size: tuple[int, int], objects: Iterable[Labelled]) -> None:
-        """Add a picture with its annotated size (0: none)."""
+        """Add an image with its annotated size (0: none)."""
         if split not in self._tables:
             self._pictures[split], self._tables[split] = [], AnnotationTable()
         for name, box, ignored in objects:
@@ -119,12 +119,12 @@ class LabelledPictures:
 
 
 def absolute(path: Path) -> Path:
-    """Return an absolute path without `..`. Links stay, because labels are found by the names of the pictures' folders."""
+    """Return an absolute path without `..`. Links stay, because labels are found by the names of the images' folders."""
     return Path(os.path.normpath(path.absolute()))
 
 
 def is_picture(file: Path) -> bool:
-    """Return whether a file has the extension of a picture."""
+    """Return whether a file has the extension of an image."""
     return file.suffix.lower() in PICTURES
 
 

@@ -1,4 +1,4 @@
-"""Convert boxes of pictures that EXIF rotates: programs record boxes and sizes before or after the rotation."""
+"""Convert boxes of images that EXIF rotates: programs record boxes and sizes before or after the rotation."""
 
 from enum import Enum
 from typing import Final
@@ -12,32 +12,32 @@ from edgetrain.detection.pictures import SIDES_SWAPPED
 Size = tuple[int, int]
 Numbers = npt.NDArray[np.float64]
 
-#: Tolerance between two aspect ratios, as a fraction: a scaled picture has whole pixels.
+#: Tolerance between two aspect ratios, as a fraction: a scaled image has whole pixels.
 ALIKE: Final = 0.01
 
 
 class Frame(Enum):
-    """The form of the picture to which sizes and boxes in a file refer."""
+    """The form of the image to which sizes and boxes in a file refer."""
 
-    UPRIGHT = "the picture as people see it"
-    STORED = "the picture before its turn"
-    MIXED = "sizes to the picture before its turn, boxes to the upright one"
+    UPRIGHT = "the image as people see it"
+    STORED = "the image before its turn"
+    MIXED = "sizes to the image before its turn, boxes to the upright one"
 
 
 def upright_size(header: Header) -> Size:
-    """Return a picture's width and height after its rotation."""
+    """Return an image's width and height after its rotation."""
     return (header.height, header.width) if header.orientation in SIDES_SWAPPED else (header.width, header.height)
 
 
 def is_size_before_turn(recorded: Size, header: Header) -> bool:
-    """Return whether a size can only be the one before the picture's rotation."""
+    """Return whether a size can only be the one before the image's rotation."""
     return recorded == (header.width, header.height) != upright_size(header)
 
 
 def upright_boxes(
     boxes: Numbers, recorded: Size, header: Header, frame: Frame, drawn: npt.NDArray[np.bool_]
 ) -> Numbers | None:
-    """Return boxes [n, 4] (x, y, width, height) in pixels of the upright picture. None: its shape differs from the one in the file.
+    """Return boxes [n, 4] (x, y, width, height) in pixels of the upright image. None: its shape differs from the one in the file.
 
     `recorded` is the size in the file. `drawn` boxes were computed as fractions of that, even in a `MIXED` frame.
     """
@@ -57,7 +57,7 @@ def _factors(to: Size, from_: Size) -> Numbers:
 
 
 def _turned(boxes: Numbers, stored: Size, orientation: int) -> Numbers:
-    """Rotate boxes as EXIF's orientation rotates the picture."""
+    """Rotate boxes as EXIF's orientation rotates the image."""
     x, y, width, height = boxes.T
     right, below = stored[0] - x - width, stored[1] - y - height
     left, top = {

@@ -1,4 +1,4 @@
-"""Find pictures below a folder by the paths in a file of annotations, whichever program wrote them."""
+"""Find images below a folder by the paths in a file of annotations, whichever program wrote them."""
 
 import os
 import posixpath
@@ -14,7 +14,7 @@ from edgetrain.text.classes import plain
 LOCAL_FILES: Final = "/data/local-files/?d="
 #: What precedes and follows the path in a URL.
 AROUND_PATH: Final = re.compile(r"^.*?://[^/?#]*|[?#].*")
-#: Number of pictures that are searched in other folders.
+#: Number of images that are searched in other folders.
 TRIED: Final = 100
 
 
@@ -37,7 +37,7 @@ def shared_folder(paths: Iterable[str]) -> str:
 
 
 class PictureFolder:
-    """The pictures below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`, or correspond to it."""
+    """The images below a folder. `shared` is the folder with which all paths begin: it may exist below `folder`, or correspond to it."""
 
     def __init__(self, folder: Path, shared: str) -> None:
         self._folder, self._shared = folder, shared
@@ -48,7 +48,7 @@ class PictureFolder:
         self._below = next(filter(None, below), "")
 
     def find(self, path: str) -> tuple[str, int] | None:
-        """Return the path of a picture below the folder, and its size.
+        """Return the path of an image below the folder, and its size.
 
         Letter case and the form of accents may differ, and a space may be `%20`.
         """
@@ -65,12 +65,12 @@ class PictureFolder:
         return None if found is None else self._folder / found[0]
 
     def folder_of(self, path: str) -> str:
-        """Return the first folder of a path that not all pictures share; an empty string if there is none."""
+        """Return the first folder of a path that not all images share; an empty string if there is none."""
         first, *more = path[len(self._below) :].lstrip("/").split("/")
         return first if more else ""
 
     def elsewhere(self, paths: Sequence[str]) -> Path | None:
-        """Return a subfolder that contains some of the pictures."""
+        """Return a subfolder that contains some of the images."""
         names = [posixpath.basename(path) for path in paths[:TRIED] if path]
         folders = sorted(path for path in self._folder.iterdir() if path.is_dir())
         return next((folder for folder in folders if any((folder / name).is_file() for name in names)), None)

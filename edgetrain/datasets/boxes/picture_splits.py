@@ -1,4 +1,4 @@
-"""Find the pictures of a data set's subsets, and assign them to splits and clients."""
+"""Find the images of a data set's subsets, and assign them to splits and clients."""
 
 import hashlib
 import os
@@ -21,7 +21,7 @@ from edgetrain.datasets.splits import Split, settle
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.remarks import Remarks
 
-#: Number of clients for pictures without an owner; there are more if each would have too many, fewer if each would have only one.
+#: Number of clients for images without an owner; there are more if each would have too many, fewer if each would have only one.
 CLIENTS: Final = 10
 NOT_THERE: Final = "Skipped images that are not in the folder"
 TWICE: Final = "Skipped duplicate annotations"
@@ -31,7 +31,7 @@ NO_TRAINING: Final = "Gave other clients the test and validation images of camer
 
 @dataclass(frozen=True, slots=True)
 class FoundPicture:
-    """An existing picture: `path` is relative to the data set's folder, `size` in bytes, `width` and `height` as annotated (0: none)."""
+    """An existing image: `path` is relative to the data set's folder, `size` in bytes, `width` and `height` as annotated (0: none)."""
 
     id: int
     name: str
@@ -46,12 +46,12 @@ class FoundPicture:
 def find_pictures(
     subsets: Sequence[Subset], annotations: Annotations, folder: Path, clients: int | None, remarks: Remarks
 ) -> tuple[list[FoundPicture], Annotations]:
-    """Return the pictures that exist, client by client and split by split, and their objects: `image` is then the picture's position.
+    """Return the images that exist, client by client and split by split, and their objects: `image` is then the image's position.
 
-    `annotations` are those of all subsets (`joined`). With `clients`, pictures are spread over that many clients, whoever owns them.
+    `annotations` are those of all subsets (`joined`). With `clients`, images are spread over that many clients, whoever owns them.
 
     Raises:
-        DataFileInvalid: no picture of a subset exists, there is no training split, or there are more clients than pictures.
+        DataFileInvalid: no image of a subset exists, there is no training split, or there are more clients than images.
     """
     sizes = [len(subset.content.images) for subset in subsets]
     with_boxes = set(np.unique(np.repeat([subset.split for subset in subsets], sizes)[annotations["image"]]).tolist())
@@ -80,7 +80,7 @@ def find_pictures(
 
 
 def check_clients(pictures: Sequence[FoundPicture], most: int = MOST_EXAMPLES) -> None:
-    """Check that no client has too many pictures.
+    """Check that no client has too many images.
 
     Raises:
         DataFileInvalid: one has; the message says how many clients are needed.
@@ -96,9 +96,9 @@ def check_clients(pictures: Sequence[FoundPicture], most: int = MOST_EXAMPLES) -
 def _add_existing(
     subset: Subset, folder: Path, found: list[FoundPicture], remarks: Remarks, *, one_of_several: bool
 ) -> list[int]:
-    """Append a subset's existing pictures to `found`, each with its camera or folder as `client`. Return each image's position (-1: none).
+    """Append a subset's existing images to `found`, each with its camera or folder as `client`. Return each image's position (-1: none).
 
-    Images with the same file are one picture. Pictures of several subsets are named by their paths, because their names may be the same.
+    Images with the same file are one image. Images of several subsets are named by their paths, because their names may be the same.
     """
     images = subset.content.images
     paths = [path_of(image.name) for image in images]
@@ -134,7 +134,7 @@ def _relative(path: Path, folder: Path) -> str:
 
 
 def _contents(pictures: Sequence[FoundPicture], folder: Path) -> list[Hashable]:
-    """Return values that are equal for pictures of different splits with the same bytes. Only files of equal size are read."""
+    """Return values that are equal for images of different splits with the same bytes. Only files of equal size are read."""
     splits = Counter(size for size, _ in {(picture.size, picture.split) for picture in pictures})
     return [_digest(folder / picture.path) if splits[picture.size] > 1 else picture.path for picture in pictures]
 
@@ -143,12 +143,12 @@ def _digest(path: Path) -> Hashable:
     try:
         with path.open("rb") as opened:
             return hashlib.file_digest(opened, "sha256").digest()
-    except OSError:  # the picture is reported when its header is read
+    except OSError:  # the image is reported when its header is read
         return path
 
 
 def _owners(pictures: Sequence[FoundPicture], clients: int | None, remarks: Remarks) -> list[str]:
-    """Return the client of each picture; `client` is its camera or folder so far, or empty. Every client has training pictures."""
+    """Return the client of each image; `client` is its camera or folder so far, or empty. Every client has training images."""
     training = [picture for picture in pictures if picture.split is Split.TRAINING]
     if clients is not None:
         _check_enough(clients, len(training), draws_tests=clients > 1 and len(training) == len(pictures))
@@ -185,7 +185,7 @@ def _check_enough(clients: int, pictures: int, *, draws_tests: bool) -> None:
 
 
 def _moved(annotations: Annotations, rows: npt.NDArray[np.int32], order: Sequence[int], pictures: int) -> Annotations:
-    """Sort objects by their pictures' positions, and leave out those without a picture."""
+    """Sort objects by their images' positions, and leave out those without an image."""
     places = np.full(pictures + 1, -1, np.int32)
     places[list(order)] = np.arange(len(order))
     image = places[rows[annotations["image"]]]

@@ -1,4 +1,4 @@
-"""Convert pictures with their objects into a detector's examples. They come from COCO's files or are generated, one client per camera."""
+"""Convert images with their objects into a detector's examples. They come from COCO's files or are generated, one client per camera."""
 
 import hashlib
 import heapq
@@ -27,24 +27,24 @@ from edgetrain.support.cores import usable_cores
 from edgetrain.tasks.base import Task
 from edgetrain.text.remarks import Remarks
 
-#: The most pictures that are decoded concurrently: Pillow releases Python's lock meanwhile.
+#: The most images that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4
 BEYOND: Final = "Skipped all objects of an image except the {most} largest"
-#: The kind of generated pictures, and the field of a description that has the model's name.
+#: The kind of generated images, and the field of a description that has the model's name.
 GENERATED: Final = "generated"
 MODEL: Final = "model"
-#: Room for objects in a picture, if it must not depend on the data.
+#: Room for objects in an image, if it must not depend on the data.
 PUBLIC_OBJECTS: Final = 64
-#: Training pictures whose boxes choose the model, and how many of them are decoded for that.
+#: Training images whose boxes choose the model, and how many of them are decoded for that.
 SURVEYED: Final = 1000
 THUMBNAILS: Final = 100
 
 
 @dataclass(frozen=True, slots=True)
 class AnnotatedPicture:
-    """A picture with its size in pixels and its boxes; `where` is the beginning of error messages, `read` returns its bytes.
+    """An image with its size in pixels and its boxes; `where` is the beginning of error messages, `read` returns its bytes.
 
-    `held_out` says whether it is a test picture; None leaves that to the import. `validation` marks a picture of the set's own validation
+    `held_out` says whether it is a test image; None leaves that to the import. `validation` marks an image of the set's own validation
     split, which is not held out.
     """
 
@@ -65,33 +65,33 @@ Pictures = list[AnnotatedPicture]
 
 
 class PictureCollection(ABC):
-    """The pictures of one data set, grouped by client."""
+    """The images of one data set, grouped by client."""
 
     kind: ClassVar[str]
     labels: tuple[str, ...]
-    #: The largest number of boxes in one picture, or 0 if it is unknown.
+    #: The largest number of boxes in one image, or 0 if it is unknown.
     most_objects: int = 0
     #: Whether the set has its own validation split.
     has_validation: bool = False
-    #: Whether it has its own test pictures.
+    #: Whether it has its own test images.
     has_test: bool = False
 
     @property
     def notes(self) -> Sequence[str]:
-        """Return a sentence about each kind of omission, once the pictures were read."""
+        """Return a sentence about each kind of omission, once the images were read."""
         return ()
 
     @abstractmethod
     def description(self) -> Mapping[str, Any]:
-        """Return everything that determines the pictures, as JSON."""
+        """Return everything that determines the images, as JSON."""
 
     @abstractmethod
     def clients(self) -> Sequence[str]:
-        """Return the clients, in the order in which their pictures are yielded."""
+        """Return the clients, in the order in which their images are yielded."""
 
     @abstractmethod
     def __iter__(self) -> Iterator[AnnotatedPicture]:
-        """Yield the pictures.
+        """Yield the images.
 
         Raises:
             DataFileInvalid: something does not match the collection's layout.
@@ -99,12 +99,12 @@ class PictureCollection(ABC):
 
 
 class PictureSource(ClientSource):
-    """The training data of a federation, made from a collection: each picture is scaled to the task's input, as bytes, with its objects.
+    """The training data of a federation, made from a collection: each image is scaled to the task's input, as bytes, with its objects.
 
-    If a picture has more objects than the task allows, the largest are kept. `hold_out` chooses the test pictures, and its seed the
-    validation pictures, unless the collection does. With `is_whole` no validation pictures are drawn, and a client may have any size.
-    With `is_public`, the user named the classes, and nothing of the task or of one client's parts depends on other clients' pictures.
-    With an `owner`, all pictures are this client's, however many there are.
+    If an image has more objects than the task allows, the largest are kept. `hold_out` chooses the test images, and its seed the
+    validation images, unless the collection does. With `is_whole` no validation images are drawn, and a client may have any size.
+    With `is_public`, the user named the classes, and nothing of the task or of one client's parts depends on other clients' images.
+    With an `owner`, all images are this client's, however many there are.
     """
 
     def __init__(
@@ -129,7 +129,7 @@ class PictureSource(ClientSource):
         self._pool = ThreadPoolExecutor(usable_cores(THREADS), thread_name_prefix="pictures")
 
     def fit(self, task: Task, model: str | None = None) -> Task:
-        """See `ClientSource`. The task gets room for the objects of the fullest picture, and by default its model for such pictures."""
+        """See `ClientSource`. The task gets room for the objects of the fullest image, and by default its model for such images."""
         usual = task.model_for(is_generated=self.kind == GENERATED)
         self._named = {} if model is None or usual is None else {MODEL: model}
         most = PUBLIC_OBJECTS if self._is_public else self._collection.most_objects
@@ -139,7 +139,7 @@ class PictureSource(ClientSource):
         return self._task
 
     def description(self) -> Mapping[str, Any]:
-        """Return the collection's description, how test and validation pictures are chosen, and the model if it was chosen by name."""
+        """Return the collection's description, how test and validation images are chosen, and the model if it was chosen by name."""
         drawn = {"validation_share": self._validation_share} if self._validation_share else {}
         chosen = {
             "hold_out": asdict(self._hold_out),
@@ -154,7 +154,7 @@ class PictureSource(ClientSource):
         return (3 if self._collection.has_validation or self._validation_share else 2) * len(self._collection.clients())
 
     def __iter__(self) -> Iterator[ClientPart]:
-        """Yield the parts, client by client. Pictures are decoded when a part's `x` is read."""
+        """Yield the parts, client by client. Images are decoded when a part's `x` is read."""
         remarks, most = Remarks(), self._task.y[0].shape[0]
         has_pictures = False
         for client, pictures, (training, validation, test) in self._by_client():
@@ -174,19 +174,19 @@ class PictureSource(ClientSource):
             raise DataFileInvalid(f"no image is usable for training. {'; '.join(self.notes)}")
 
     def _choice(self) -> ModelChoice | None:
-        """Choose between the pretrained models; None if no training picture has an object."""
+        """Choose between the pretrained models; None if no training image has an object."""
         if self._survey is None:
             return None
         if self.earlier_version is not None:
             version, model = self.earlier_version
             return keep(model, f"version {version} has it", self._survey)
         if self._is_public:
-            return keep(PRETRAINED, "with --classes nothing of the task may depend on the pictures", self._survey)
+            return keep(PRETRAINED, "with --classes nothing of the task may depend on the images", self._survey)
         return choose(self._survey)
 
     @cached_property
     def _survey(self) -> Survey | None:
-        """Measure a sample of the training pictures with objects. It depends on their names, and not on their order."""
+        """Measure a sample of the training images with objects. It depends on their names, and not on their order."""
         training = (picture for _, _, parts in self._by_client() for picture in parts[0] if len(picture.boxes))
         sample = heapq.nsmallest(SURVEYED, training, key=lambda one: hashlib.sha256(ascii(one.name).encode()).digest())
         areas = [
@@ -198,7 +198,7 @@ class PictureSource(ClientSource):
         return Survey.of(thumbnails[:], areas, len(self.labels))
 
     def _by_client(self) -> Iterator[tuple[str, Pictures, tuple[Pictures, Pictures, Pictures]]]:
-        """Yield each client with all its pictures, and with its training, validation and test pictures."""
+        """Yield each client with all its images, and with its training, validation and test images."""
         trained = 0
         for client, group in groupby(self._collection, key=lambda picture: self._owner or picture.client):
             pictures = list(group)
@@ -215,9 +215,9 @@ class PictureSource(ClientSource):
     def _divided(
         self, client: str, pictures: Sequence[AnnotatedPicture], before: int
     ) -> tuple[Pictures, Pictures, Pictures]:
-        """Return a client's training, validation and test pictures. Earlier clients had `before` pictures of the first two kinds.
+        """Return a client's training, validation and test images. Earlier clients had `before` images of the first two kinds.
 
-        The validation pictures are counted over all clients, so that many small clients together give only the task's share.
+        The validation images are counted over all clients, so that many small clients together give only the task's share.
         """
         drawn = self._hold_out.among(client, len(pictures), (picture.read() for picture in pictures)).tolist()
         training, validation, test = Pictures(), Pictures(), Pictures()
@@ -230,12 +230,12 @@ class PictureSource(ClientSource):
         return [picture for place, picture in enumerate(training) if place not in chosen], validation, test
 
     def _check_size(self, client: str, pictures: int) -> None:
-        """Refuse a client whose scaled pictures do not fit into a function's memory."""
+        """Refuse a client whose scaled images do not fit into a function's memory."""
         most = limits.CLIENT_PICTURES_BYTES // self._task.x.size
         if pictures > most and not self._is_whole and self._owner is None:
             raise DataFileInvalid(
                 f"client {client} has {pictures:,} training images: expected at most {most:,} for this model; "
-                "split them over more clients with --clients, or name a model for smaller pictures with --model"
+                "split them over more clients with --clients, or name a model for smaller images with --model"
             )
 
 
@@ -263,7 +263,7 @@ def annotated_source(
 
 
 class _Resized:
-    """Pictures in the network's format, uint8 [n, height, width, 3]; each is read and decoded on access."""
+    """Images in the network's format, uint8 [n, height, width, 3]; each is read and decoded on access."""
 
     dtype: Final = np.dtype(np.uint8)
 
@@ -289,7 +289,7 @@ class _Resized:
     def _fill(self, picture: AnnotatedPicture, row: npt.NDArray[np.uint8]) -> None:
         def place(resized: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:
             row[...] = resized
-            return row  # so that a kept picture takes no more memory
+            return row  # so that a kept image takes no more memory
 
         if self._decoded is None or picture.file is None:
             place(self._read(picture))
@@ -309,7 +309,7 @@ class _Resized:
 
 
 class _Files(Sequence[PictureFile]):
-    """Pictures in COCO's format, each created on access."""
+    """Images in COCO's format, each created on access."""
 
     def __init__(self, pictures: Sequence[AnnotatedPicture]) -> None:
         self._pictures = pictures

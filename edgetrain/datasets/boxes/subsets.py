@@ -13,7 +13,7 @@ from edgetrain.datasets.splits import Split
 
 @dataclass(frozen=True)
 class Subset:
-    """Annotations of pictures below `folder`, all of one split. A data set without splits has only training subsets."""
+    """Annotations of images below `folder`, all of one split. A data set without splits has only training subsets."""
 
     split: Split
     folder: Path

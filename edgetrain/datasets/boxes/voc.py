@@ -1,4 +1,4 @@
-"""Read Pascal VOC's format: a folder with an XML file for each picture."""
+"""Read Pascal VOC's format: a folder with an XML file for each image."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -20,7 +20,7 @@ SPELLING: Final = "Objects whose class has another spelling elsewhere"
 
 
 class VocFolder(AnnotatedFolder):
-    """The XML files and pictures below a folder, with the classes in alphabetical order. See `AnnotatedFolder` for the other arguments.
+    """The XML files and images below a folder, with the classes in alphabetical order. See `AnnotatedFolder` for the other arguments.
 
     `encoding` is that of files that are not Unicode and do not declare theirs.
     """

@@ -1,4 +1,4 @@
-"""Read the XML file of one picture in Pascal VOC's format, without expanding entities or reading other files.
+"""Read the XML file of one image in Pascal VOC's format, without expanding entities or reading other files.
 
 M. Everingham et al.: "The PASCAL Visual Object Classes (VOC) Challenge" (IJCV 2010).
 """
@@ -21,13 +21,13 @@ from edgetrain.text.values import flag_of
 CORNERS: Final = ("xmin", "ymin", "xmax", "ymax")
 #: An encoding in the XML declaration, unless it is Unicode: editors save in another one and leave the declaration.
 DECLARED: Final = re.compile(rb"\s*<\?xml[^>]*encoding\s*=\s*[\"'](?!utf)([\w.-]+)", re.IGNORECASE)
-#: No side of a picture and no coordinate is larger.
+#: No side of an image and no coordinate is larger.
 LARGEST: Final = 2**31
 
 
 @dataclass(frozen=True, slots=True)
 class VocFile:
-    """The content of a file: the picture's name and size (empty and 0 if they are missing), and its objects."""
+    """The content of a file: the image's name and size (empty and 0 if they are missing), and its objects."""
 
     filename: str
     size: tuple[int, int]

@@ -1,4 +1,4 @@
-"""Find the picture and the split of each XML file in a folder of Pascal VOC annotations."""
+"""Find the image and the split of each XML file in a folder of Pascal VOC annotations."""
 
 import posixpath
 from collections import defaultdict
@@ -15,7 +15,7 @@ from edgetrain.datasets.splits import FolderSplits, Split, words_of
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.classes import plain
 
-#: Words in the names of folders that distinguish annotations from pictures, and nothing else.
+#: Words in the names of folders that distinguish annotations from images, and nothing else.
 KINDS: Final = PICTURES | {
     "annotations",
     "annotation",
@@ -28,7 +28,7 @@ KINDS: Final = PICTURES | {
     "xmls",
     "voc",
 }
-#: Words in the names of folders with masks. A picture there is a mask only if a photograph has its name, and no XML file is next to it.
+#: Words in the names of folders with masks. An image there is a mask only if a photograph has its name, and no XML file is next to it.
 MASKS: Final = frozenset({"segmentation", "mask", "masks", "trimaps"})
 #: Folders between a data set's own and its lists.
 LISTS: Final = ("imagesets", "main")
@@ -38,13 +38,13 @@ NOT_THERE: Final = "Skipped entries of the splits' lists without an XML file"
 
 
 def pictures_of(filenames: Mapping[Path, str], files: Sequence[Path], texts: TextFiles) -> dict[Path, Path]:
-    """Return the picture of each XML file that has one among `files`; `filenames` are what the XML files call their pictures.
+    """Return the image of each XML file that has one among `files`; `filenames` are what the XML files call their images.
 
     It has the XML file's own name, or else that in `filenames`. It is in the corresponding folder (`train/images` for `train/labels`), or
     else in any folder that does not name another split.
 
     Raises:
-        DataFileInvalid: several pictures fit a file, or several files a picture.
+        DataFileInvalid: several images fit a file, or several files an image.
     """
     words = cache(lambda folder: tuple(words_of(str(folder.relative_to(texts.folder)))))
     place = cache(lambda folder: tuple(word for word in words(folder) if word not in KINDS))
@@ -134,7 +134,7 @@ def _scope(folder: Path, top: Path) -> Path:
 
 
 def _stem(name: str, parts: int = 1) -> str:
-    """Return the last parts of a path without the extension of a picture or XML file, for comparison."""
+    """Return the last parts of a path without the extension of an image or XML file, for comparison."""
     path = "/".join(path_of(name).split("/")[-parts:])
     stem, ending = posixpath.splitext(path)
     return plain(stem if ending.lower() == ".xml" or is_picture(Path(path)) else path)

@@ -1,4 +1,4 @@
-"""Read YOLO's format, in the layouts of Darknet and of Ultralytics: a text file of labels for each picture."""
+"""Read YOLO's format, in the layouts of Darknet and of Ultralytics: a text file of labels for each image."""
 
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Read the label file of one picture in YOLO's format: on each line a class, and a box or a polygon in fractions of the picture."""
+"""Read the label file of one image in YOLO's format: on each line a class, and a box or a polygon in fractions of the image."""
 
 import re
 import reprlib

@@ -1,4 +1,4 @@
-"""Find the pictures of each split of a YOLO data set, and their label files."""
+"""Find the images of each split of a YOLO data set, and their label files."""
 
 import re
 from collections import defaultdict
@@ -25,14 +25,14 @@ Splits = dict[Split, list[Path]]
 
 
 class LabelFiles:
-    """The label files for pictures: in `labels` where the picture's path has `images`, or else next to the picture."""
+    """The label files for images: in `labels` where the image's path has `images`, or else next to the image."""
 
     def __init__(self) -> None:
         self._by_folder: dict[Path, dict[str, Path]] = {}
         self._used = set[Path]()
 
     def of(self, picture: Path) -> Path | None:
-        """Return a picture's label file, and count it as used."""
+        """Return an image's label file, and count it as used."""
         files = self.for_folder(picture.parent)
         file = files.get(picture.stem) or files.get(plain(picture.stem)) or files.get(plain(picture.name))
         if file is not None:
@@ -40,7 +40,7 @@ class LabelFiles:
         return file
 
     def for_folder(self, folder: Path) -> dict[str, Path]:
-        """Return the label files for a folder of pictures, by their names as they are and in normalised form."""
+        """Return the label files for a folder of images, by their names as they are and in normalised form."""
         if folder not in self._by_folder:
             files = [file for place in (folder, *_label_folders(folder)) for file in files_in(place, {".txt"})]
             pictures = {plain(name) for one in files_in(folder, PICTURES) for name in (one.stem, one.name)}
@@ -54,12 +54,12 @@ class LabelFiles:
 
 
 def find_splits(config: YoloConfig, files: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
-    """Return each split's pictures: as the description says, else by lists such as `train.txt`, else by the names of folders.
+    """Return each split's images: as the description says, else by lists such as `train.txt`, else by the names of folders.
 
-    `files` are those below the data set's folder; none are needed if the description names the training pictures.
+    `files` are those below the data set's folder; none are needed if the description names the training images.
 
     Raises:
-        DataFileInvalid: the training pictures do not exist.
+        DataFileInvalid: the training images do not exist.
     """
     pictures = [file for file in files if is_picture(file)]
     lists = [] if config.splits else [file for file in files if _is_list(file, texts)]
@@ -114,7 +114,7 @@ def _split_at(name: str, folders: Sequence[Path]) -> Path | None:
 
 
 def _pictures_in(path: Path, folders: Sequence[Path], texts: TextFiles) -> Iterator[Path]:
-    """Yield the pictures below a folder, or the existing ones that a list names; its paths may begin in `folders`."""
+    """Yield the images below a folder, or the existing ones that a list names; its paths may begin in `folders`."""
     if path.is_dir():
         yield from filter(is_picture, files_below(path))
         return
@@ -128,7 +128,7 @@ def _pictures_in(path: Path, folders: Sequence[Path], texts: TextFiles) -> Itera
 
 
 def _by_folders(pictures: Sequence[Path], labels: LabelFiles, texts: TextFiles) -> Splits:
-    """Return the pictures in folders with labels, by the split that the folder names; without a training split, the rest is that."""
+    """Return the images in folders with labels, by the split that the folder names; without a training split, the rest is that."""
     splits: dict[Split | None, list[Path]] = defaultdict(list)
     folders = FolderSplits(texts.folder)
     for picture in pictures:
@@ -151,7 +151,7 @@ def _label_folders(folder: Path) -> list[Path]:
 
 
 def _is_list(file: Path, texts: TextFiles) -> bool:
-    """Return whether a file is named like a split and names pictures; `test1.txt` may also be the labels of `test1.jpg`."""
+    """Return whether a file is named like a split and names images; `test1.txt` may also be the labels of `test1.jpg`."""
     return split_listed_in(file) is not None and any(is_picture(Path(entry)) for entry in texts.entries(file))
 
 

@@ -1,1 +1,1 @@
-"""Read pictures from folders of classes."""
+"""Read images from folders of classes."""

@@ -1,4 +1,4 @@
-"""Read pictures from folders: one for each client, with one for each class in it."""
+"""Read images from folders: one for each client, with one for each class in it."""
 
 import hashlib
 from collections import defaultdict
@@ -34,10 +34,10 @@ DEEP: Final = (
 
 
 def pixel_range(paths: Iterable[Path]) -> tuple[float, float]:
-    """Return the lowest and the highest pixel that a model gets from these pictures. One with 8 bits counts as 0 to 255.
+    """Return the lowest and the highest pixel that a model gets from these images. One with 8 bits counts as 0 to 255.
 
     Raises:
-        DataFileInvalid: a picture cannot be read.
+        DataFileInvalid: an image cannot be read.
     """
     ends = set[float]()
     for path in paths:
@@ -50,7 +50,7 @@ def pixel_range(paths: Iterable[Path]) -> tuple[float, float]:
 
 
 class ClassFolders(ClientSource):
-    """Pictures scaled to a task's input, with pixels from 0 to 255 (but see `read_levels`). A folder's name is their class."""
+    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_levels`). A folder's name is their class."""
 
     kind: ClassVar[str] = "pictures"
 
@@ -65,7 +65,7 @@ class ClassFolders(ClientSource):
         owner: str | None = None,
         decoded: Decoded | None = None,
     ) -> None:
-        """Sort the pictures (`edgetrain.datasets.images.class_layout`). `has_share`: the user chose the share of `hold_out`."""
+        """Sort the images (`edgetrain.datasets.images.class_layout`). `has_share`: the user chose the share of `hold_out`."""
         shape = task.x.shape
         if task.kind != "classification" or not is_like_picture(shape):
             boxes = (
@@ -85,7 +85,7 @@ class ClassFolders(ClientSource):
         self._hold_out = replace(hold_out, clients=len(self._pictures))
 
     def description(self) -> Mapping[str, Any]:
-        """Return the pictures by hash, and how test examples are chosen."""
+        """Return the images by hash, and how test examples are chosen."""
         hashes = {
             client: [
                 [
@@ -113,7 +113,7 @@ class ClassFolders(ClientSource):
             x = np.stack([self._read(picture.path, seen) for picture in pictures]).astype(np.float32)
             self.notes = [*self._left_out, *seen.sentences()]
             y = np.array([classes.number_of(picture.label) for picture in pictures], np.int64)
-            x, y = checked_examples(self._task, f"pictures of {client or 'the test split'}", x, y)
+            x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
             own = np.array([picture.split is Split.TEST for picture in pictures])
             files = (picture.path.read_bytes() for picture in pictures)
             held_out = own if self._has_test else self._hold_out.among(client, len(y), files)

@@ -1,4 +1,4 @@
-"""Find the client, the class and the split of each picture below a folder, by the names of its folders."""
+"""Find the client, the class and the split of each image below a folder, by the names of its folders."""
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
@@ -23,14 +23,14 @@ CLIENTS: Final = 10
 SPLIT_DEPTH: Final = 2
 SPLIT_OR_NOT: Final = "expected only splits next to a split; move the other folders, or rename what is not a split"
 
-#: The names of the folders above a picture.
+#: The names of the folders above an image.
 Place = tuple[str, ...]
 Found = tuple[Path, Split | None, list[str]]
 
 
 @dataclass(frozen=True)
 class Sorted:
-    """A picture with its client's id, which is empty if it has no owner, its class, and its split if the data have their own."""
+    """An image with its client's id, which is empty if it has no owner, its class, and its split if the data have their own."""
 
     path: Path
     client: str
@@ -40,7 +40,7 @@ class Sorted:
 
 @dataclass(frozen=True)
 class Layout:
-    """The pictures that are used, whether their folders name the clients, and remarks about the other files."""
+    """The images that are used, whether their folders name the clients, and remarks about the other files."""
 
     pictures: list[Sorted]
     has_owners: bool
@@ -48,12 +48,12 @@ class Layout:
 
 
 def layout_of(folder: Path, clients: int | None, owner: str | None = None) -> Layout:
-    """Sort the pictures: `CLIENT/CLASS/`, or `CLASS/` to be divided among `clients`. Either may be in splits, and have subfolders.
+    """Sort the images: `CLIENT/CLASS/`, or `CLASS/` to be divided among `clients`. Either may be in splits, and have subfolders.
 
-    With an `owner`, the folders are classes, and all pictures are this client's, however many there are.
+    With an `owner`, the folders are classes, and all images are this client's, however many there are.
 
     Raises:
-        DataFileInvalid: the folder has no such pictures, has a detector's data or unclear splits, or a client has too many pictures.
+        DataFileInvalid: the folder has no such images, has a detector's data or unclear splits, or a client has too many images.
     """
     remarks = Remarks()
     found = _found(folder, remarks)
@@ -104,7 +104,7 @@ def clients_for_classes(folder: Path) -> int | None:
 
 
 def _found(folder: Path, remarks: Remarks) -> list[Found]:
-    """Return the pictures, each with its split and the names of its other folders."""
+    """Return the images, each with its split and the names of its other folders."""
     places: dict[Path, Place] = {}
     for path in files_below(folder):
         if path.suffix.lower() in own_formats():
@@ -121,12 +121,12 @@ def _found(folder: Path, remarks: Remarks) -> list[Found]:
 
 
 def _are_classes(found: Sequence[Found]) -> bool:
-    """Return whether each first folder has pictures of its own, as that of a class has."""
+    """Return whether each first folder has images of its own, as that of a class has."""
     return {names[0] for _, _, names in found if names} == {names[0] for _, _, names in found if len(names) == 1}
 
 
 def _splits(folder: Path, places: set[Place], remarks: Remarks) -> set[Place]:
-    """Return the folders that are splits, among those above the pictures in `places`. A folder is one only if its siblings are, too.
+    """Return the folders that are splits, among those above the images in `places`. A folder is one only if its siblings are, too.
 
     Raises:
         DataFileInvalid: a folder has the name and the form of a split, but not all of its siblings are splits.
@@ -146,7 +146,7 @@ def _splits(folder: Path, places: set[Place], remarks: Remarks) -> set[Place]:
                 )
             for name in named:
                 remarks.name("Not splits, because the folders next to them are not", "/".join((*above, name)))
-        # An only folder is a class if others have it among their classes, or if it has pictures where classes are.
+        # An only folder is a class if others have it among their classes, or if it has images where classes are.
         classes = {name for names in others.values() for name in names}
         has_several = any(len(names) > 1 for above, names in groups.items() if above not in others)
         splits = {
@@ -163,7 +163,7 @@ def _splits(folder: Path, places: set[Place], remarks: Remarks) -> set[Place]:
 
 
 def _in_two_splits(pictures: list[Sorted], folder: Path, remarks: Remarks) -> list[Sorted]:
-    """Return the pictures for training and for testing. Use the validation split as the test set if there is no test split."""
+    """Return the images for training and for testing. Use the validation split as the test set if there is no test split."""
     has_test = any(picture.split is Split.TEST for picture in pictures)
     kept = []
     for picture in pictures:
@@ -181,7 +181,7 @@ def _in_two_splits(pictures: list[Sorted], folder: Path, remarks: Remarks) -> li
 
 
 def _divided(pictures: list[Sorted], clients: int) -> list[Sorted]:
-    """Spread the pictures evenly over clients. Those of a test split belong to none."""
+    """Spread the images evenly over clients. Those of a test split belong to none."""
     tested = [replace(picture, client=NO_CLIENT) for picture in pictures if picture.split is Split.TEST]
     others = [picture for picture in pictures if picture.split is not Split.TEST]
     owners = spread(len(others), [*map(numbered, range(clients))])

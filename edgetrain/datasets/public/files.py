@@ -81,7 +81,7 @@ FASHION_MNIST: Final = PublicFiles(
         "t10k-labels-idx1-ubyte.gz": "0402a96d92fd2663957122ceb108a494c5af83dab82d92729df917d7dec38c34",
     },
     kilobytes=30_900,
-    credit="Fashion-MNIST, 70,000 pictures of clothes, by Han Xiao, Kashif Rasul and Roland Vollgraf, Zalando SE",
+    credit="Fashion-MNIST, 70,000 images of clothes, by Han Xiao, Kashif Rasul and Roland Vollgraf, Zalando SE",
     licence="MIT",
     read=read_idx,
     shape=(28, 28, 1),

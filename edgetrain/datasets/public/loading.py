@@ -44,7 +44,7 @@ def load(
 ) -> Dataset:
     """Return a public data set, with the examples that `--dataset NAME` imports (docs/data.md#public-data-sets).
 
-    It is downloaded once, or read from the folder in `EDGETRAIN_DATASETS`. Pictures have pixels from 0 to 255.
+    It is downloaded once, or read from the folder in `EDGETRAIN_DATASETS`. Images have pixels from 0 to 255.
 
     Args:
         name: `mnist`, `fashion-mnist`, `cifar10`, `heart` or `shakespeare`.

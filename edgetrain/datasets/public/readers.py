@@ -45,7 +45,7 @@ def content_of(file: Path) -> bytes:
 
 
 def read_idx(files: Sequence[Path]) -> Pooled:
-    """Read MNIST's format: the training set's pictures and labels, then those of the test set."""
+    """Read MNIST's format: the training set's images and labels, then those of the test set."""
     x, y, test_x, test_y = (_idx(content_of(file)) for file in files)
     return Pooled((x[..., None], y.astype(np.int32)), (test_x[..., None], test_y.astype(np.int32)))
 

@@ -1,4 +1,4 @@
-"""Generate scenes: real handwritten digits, pasted into photographs. No person took these pictures, and all names say so.
+"""Generate scenes: real handwritten digits, pasted into photographs. No person took these images, and all names say so.
 
 The digits are from scikit-learn's package, the photographs from scikit-image's and scikit-learn's. Each of ten cameras shows one
 photograph, with its own brightness and contrast.
@@ -88,7 +88,7 @@ def draw_scene(seed: int, camera: int, number: int, *, held_out: bool) -> tuple[
 
 
 def draw_at_night(seed: int, number: int) -> tuple[bytes, tuple[Placed, ...]]:
-    """Return a scene as seen by a night camera: green, noisy, with light and dark swapped. A detector has seen no such pictures yet."""
+    """Return a scene as seen by a night camera: green, noisy, with light and dark swapped. A detector has seen no such images yet."""
     body, placed = draw_scene(seed, 0, number, held_out=False)
     light = np.asarray(Image.open(io.BytesIO(body)).convert("L"), np.float32)
     grain = np.random.default_rng([VERSION, seed, number]).normal(0, NIGHT_GRAIN, light.shape)
@@ -216,7 +216,7 @@ class GeneratedScenes(PictureCollection):
         return [camera_name(number) for number in range(self._cameras)]
 
     def __iter__(self) -> Iterator[AnnotatedPicture]:
-        """Yield the pictures, camera by camera."""
+        """Yield the images, camera by camera."""
         for camera, client in enumerate(self.clients()):
             for number in range(-(-(self._scenes - camera) // self._cameras)):
                 yield self._scene(camera, client, number)

@@ -1,1 +1,1 @@
-"""The report of a central training: collect its records and some test pictures, and build an HTML file like a run's."""
+"""The report of a central training: collect its records and some test images, and build an HTML file like a run's."""

@@ -211,7 +211,7 @@ def lineage(facts: TrainingFacts) -> Markup:
         facts_list(
             [
                 ("data", f"{record.dataset_id}: {made}"),
-                ("with feedback", f"{added['pictures']} pictures, added to {added['added_to']}" if added else None),
+                ("with feedback", f"{added['pictures']} images, added to {added['added_to']}" if added else None),
                 ("test set", numbers.counted(facts.data.test_examples, "example")),
                 ("network", f"{facts.spec.model}, {facts.spec.parameters:,} parameters" if facts.spec else None),
                 (

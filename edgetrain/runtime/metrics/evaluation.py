@@ -169,12 +169,12 @@ def scores_of(
 
 
 def thresholds_for(spec: TaskSpec, answers: Float32, objects: Array) -> Thresholds | None:
-    """Return a detector's thresholds for its answers on validation pictures; None if it finds none of their objects."""
+    """Return a detector's thresholds for its answers on validation images; None if it finds none of their objects."""
     return thresholds_of(counts_of(detections_in(spec, answers), objects, spec.labels))
 
 
 def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...]]:
-    """Return the detections in each picture, down to low scores."""
+    """Return the detections in each image, down to low scores."""
     detector = detector_of(spec, answers.shape[1])
     anchors = ssd_anchors(detector.decoder.anchors, detector.input.height, detector.input.width)
     return [detections_of(read_answer(answer), anchors, detector, min_score=MIN_SCORE) for answer in answers]

@@ -186,7 +186,7 @@ def contradiction_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False
 
 
 def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -> Thresholds | None:
-    """Return a detector's thresholds from a tally or a sum of tallies: within a histogram's bin, those of all their pictures together.
+    """Return a detector's thresholds from a tally or a sum of tallies: within a histogram's bin, those of all their images together.
 
     None: it is not a detector, its histograms do not fit into a tally, or no detection was right.
 
@@ -202,7 +202,7 @@ def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -
 def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box: bool = False) -> Findings | None:
     """Return what a detector's threshold gives in a tally or a sum of tallies, within a histogram's bin.
 
-    None: it is not a detector, its histograms do not fit into a tally, or it has no pictures.
+    None: it is not a detector, its histograms do not fit into a tally, or it has no images.
 
     Raises:
         DataInvalid: it is not a tally of this task.

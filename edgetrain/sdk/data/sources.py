@@ -238,7 +238,7 @@ def _public(options: "DataOptions", reporter: Reporter, classes: tuple[str, ...]
 
     dataset = cast("PublicDataset", public_dataset(options.dataset or ""))
     if options.alpha is not None:
-        raise UsageError(f"--alpha cannot be combined with --dataset {dataset.name}, whose pictures are divided evenly")
+        raise UsageError(f"--alpha cannot be combined with --dataset {dataset.name}, whose images are divided evenly")
     reporter.note(credit_of(dataset))
     copy = users_copy(dataset)
     folder = open_folder(copy or downloaded(dataset, reporter.counting), FolderOptions(clients=options.clients))

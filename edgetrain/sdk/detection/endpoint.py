@@ -12,12 +12,12 @@ from edgetrain.sdk.session import Session
 def detect_at_endpoint(
     session: Session, task: str, body: bytes, min_score: float | None, most: int | None
 ) -> tuple[DetectedDocument, ...]:
-    """Send a picture as the API does, and name the detections by the labels of the version that answered.
+    """Send an image as the API does, and name the detections by the labels of the version that answered.
 
     Raises:
         UsageError: a setting is invalid.
         ModelNotFound: the version that answered has no description.
-        PictureInvalid, RequestRefused, ServiceBusy: the picture cannot be read, or the endpoint has no answer.
+        PictureInvalid, RequestRefused, ServiceBusy: the image cannot be read, or the endpoint has no answer.
     """
     if min_score is not None and not (isinstance(min_score, int | float) and 0 <= min_score <= 1):
         raise UsageError(f"min_score is {min_score!r}: expected a number from 0 to 1, such as min_score=0.35")

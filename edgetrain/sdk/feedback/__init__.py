@@ -1,1 +1,1 @@
-"""Read and review corrected pictures. `public` is their Python API."""
+"""Read and review corrected images. `public` is their Python API."""

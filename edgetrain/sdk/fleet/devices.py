@@ -51,7 +51,7 @@ def revoke(devices: DeviceStore, named: str, now: datetime) -> RevokedDocument:
 
 
 def suspend(devices: DeviceStore, named: str, now: datetime) -> None:
-    """Keep a device from training and from sending pictures, by its id or its name.
+    """Keep a device from training and from sending images, by its id or its name.
 
     Raises:
         DeviceNotFound: no enrolled device has this id or name.

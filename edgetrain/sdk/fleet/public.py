@@ -46,7 +46,7 @@ class Devices:
         return devices.revoke(self._fleet(), device, datetime.now(UTC))
 
     def suspend(self, device: str) -> None:
-        """Keep a device, by its name or id, from training and from sending pictures until `restore`. It still gets models."""
+        """Keep a device, by its name or id, from training and from sending images until `restore`. It still gets models."""
         from edgetrain.sdk.fleet import devices
 
         devices.suspend(self._fleet(), device, datetime.now(UTC))

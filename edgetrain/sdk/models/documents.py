@@ -47,8 +47,8 @@ class Int8Document(Document):
     """How a detector was converted to int8, and what it has lost."""
 
     calibration_pictures: int
-    test_pictures: int = Field(description="Pictures on which both models were measured; 0 if none has boxes.")
-    metrics: dict[str, float] = Field(description="`ap50` and `ap` of the int8 model; empty without test pictures.")
+    test_pictures: int = Field(description="Images on which both models were measured; 0 if none has boxes.")
+    metrics: dict[str, float] = Field(description="`ap50` and `ap` of the int8 model; empty without test images.")
     float_metrics: dict[str, float] = Field(description="The same of the version's own model.")
 
 
@@ -177,9 +177,9 @@ class PredictionsDocument(Document):
     notes: tuple[str, ...] = Field(
         description="Each row and column that was left out, filled gaps, and unknown categories."
     )
-    files: tuple[str, ...] | None = Field(description="The file of each row, if they are pictures or in several files.")
+    files: tuple[str, ...] | None = Field(description="The file of each row, if they are images or in several files.")
     objects: list[list[list[int | float]]] | None = Field(
-        description="A detector's objects in each picture: [position in labels, score, xmin, ymin, xmax, ymax]."
+        description="A detector's objects in each image: [position in labels, score, xmin, ymin, xmax, ymax]."
     )
     version: int | None = Field(description="Null if the model is a folder.")
 

@@ -20,7 +20,7 @@ from edgetrain.prediction.reading import (
     instances_of,
     is_picture_file,
 )
-from edgetrain.prediction.refusals import expected, not_taken
+from edgetrain.prediction.refusals import expected, not_taken, taken_in_words
 from edgetrain.sdk.data.options import READING, DataOptions
 from edgetrain.sdk.data.sources import reading_of
 from edgetrain.tables.examples import Form
@@ -125,7 +125,7 @@ def _chosen(interface: ModelInterface, folder: Path) -> tuple[list[Path], list[s
     found = next(filter(None, kinds), None)
     if found is None:
         raise UsageError(
-            f"{folder} has no files with {interface.takes}: task {interface.task} takes {expected(interface)}"
+            f"{folder} has no files with {taken_in_words(interface)}: task {interface.task} takes {expected(interface)}"
         )
     taken = {*found}
     return found, [file.relative_to(folder).as_posix() for file in files if file not in taken]

@@ -40,7 +40,7 @@ def download_int8(
 
     Raises:
         UsageError: the version is not a trained detector, or cannot be converted.
-        DataNotFound, DataFileInvalid: there are no pictures.
+        DataNotFound, DataFileInvalid: there are no images.
     """
     _check_detector(manifest)
     whole = (
@@ -54,7 +54,7 @@ def download_int8(
     for sentence in chosen.notes:
         note(sentence)
     folder.mkdir(parents=True, exist_ok=True)
-    note(f"calibrating on {len(chosen.calibration):,} pictures")
+    note(f"calibrating on {len(chosen.calibration):,} images")
     with quiet():
         model = to_int8(network, chosen.calibration)
         converted = files | {keys.MODEL_FILE: model}

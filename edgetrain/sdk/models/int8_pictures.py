@@ -1,4 +1,4 @@
-"""Choose the pictures on which a detector is calibrated for int8, and others on which it is measured: the task's, or those of a folder."""
+"""Choose the images on which a detector is calibrated for int8, and others on which it is measured: the task's, or those of a folder."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -22,14 +22,14 @@ from edgetrain.stores.base import ObjectStore, find_record, open_verified, read_
 from edgetrain.stores.current_task import find_index
 
 Array = npt.NDArray[Any]
-#: The most pictures for calibration.
+#: The most images for calibration.
 CALIBRATION: Final = 100
-REMEDY: Final = "name a folder of typical pictures with --pictures DIR, in Python with pictures=DIR"
+REMEDY: Final = "name a folder of typical images with --pictures DIR, in Python with pictures=DIR"
 
 
 @dataclass(frozen=True)
 class Pictures:
-    """Pictures for `calibration` in the model's size, and a `test` set with its objects, if any are known. `notes` are the reader's."""
+    """Images for `calibration` in the model's size, and a `test` set with its objects, if any are known. `notes` are the reader's."""
 
     calibration: Sequence[Array]
     test: tuple[Array, Array] | None
@@ -37,16 +37,16 @@ class Pictures:
 
 
 def imported_pictures(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> Pictures:
-    """Return training pictures of all clients, and the test set: of the version's data, or else of the task's current ones.
+    """Return training images of all clients, and the test set: of the version's data, or else of the task's current ones.
 
     Raises:
         UsageError: the version is from a private run.
-        DataNotFound: the cloud has no pictures with the version's classes.
+        DataNotFound: the cloud has no images with the version's classes.
     """
     name, lineage = f"version {manifest.version} of task {manifest.task}", manifest.lineage
     if PRIVACY in lineage or "epsilon" in lineage:
         raise UsageError(
-            f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' pictures: {REMEDY}"
+            f"{name} is from a private run, and its epsilon would not cover a calibration on the clients' images: {REMEDY}"
         )
     own = lineage.get("dataset_id")
     indices = (
@@ -55,23 +55,23 @@ def imported_pictures(data: ObjectStore, manifest: Manifest, spec: TaskSpec) -> 
     )
     index = next((one for one in indices if one and one.clients and not one.erased and one.labels == spec.labels), None)
     if index is None:
-        raise DataNotFound(f"the cloud has no pictures of {name}, and int8 is calibrated on some: {REMEDY}")
+        raise DataNotFound(f"the cloud has no images of {name}, and int8 is calibrated on some: {REMEDY}")
     test = weights.decode(read_verified(data, index.test.key, index.test.sha256))
     calibration = [resize(picture, *spec.x.shape[:2]) for picture in _of_clients(data, index.clients)]
     return Pictures(calibration, (test["x"], test["y"]) if (test["y"][..., 0] >= 0).any() else None)
 
 
 def own_pictures(path: Path, spec: TaskSpec) -> Pictures:
-    """Return the pictures of a folder. If they have boxes, the test set is the folder's own, or else those not used for calibration.
+    """Return the images of a folder. If they have boxes, the test set is the folder's own, or else those not used for calibration.
 
     Raises:
-        DataFileInvalid: it has no pictures, or a file is invalid.
+        DataFileInvalid: it has no images, or a file is invalid.
     """
     folder = open_folder(path, FolderOptions(owner="pictures", hold_out=HoldOut(0.0), validates=False))
     if folder.formats(described_task(spec)):
         return _with_boxes(folder, spec)
     if not folder.pictures:
-        raise DataFileInvalid(f"{path} has no pictures: expected JPEG or PNG files, with or without boxes")
+        raise DataFileInvalid(f"{path} has no images: expected JPEG or PNG files, with or without boxes")
     chosen = [folder.pictures[row] for row in _spread(len(folder.pictures), CALIBRATION)]
     return Pictures([resize(_read(file), *spec.x.shape[:2]) for file in chosen], None)
 
@@ -89,7 +89,7 @@ def _with_boxes(folder: Folder, spec: TaskSpec) -> Pictures:
 
 
 def _of_clients(data: ObjectStore, clients: Sequence[ClientData]) -> Iterator[Array]:
-    """Yield pictures from all over the clients' examples. Only these are downloaded."""
+    """Yield images from all over the clients' examples. Only these are downloaded."""
     rows, begin = _spread(sum(client.num_examples for client in clients), CALIBRATION), 0
     for client in clients:
         own = rows[(rows >= begin) & (rows < begin + client.num_examples)] - begin

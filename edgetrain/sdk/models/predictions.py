@@ -1,4 +1,4 @@
-"""`edgetrain.predict`: apply a published model to raw rows, arrays or pictures."""
+"""`edgetrain.predict`: apply a published model to raw rows, arrays or images."""
 
 import csv
 import re
@@ -33,7 +33,7 @@ BOX: Final = ("xmin", "ymin", "xmax", "ymax")
 
 @dataclass(frozen=True)
 class Predictions:
-    """A model's answers for rows, arrays or pictures, in their order.
+    """A model's answers for rows, arrays or images, in their order.
 
     Attributes:
         labels: The task's classes, labels or numbers.
@@ -42,8 +42,8 @@ class Predictions:
         classes: The most likely class of each row; None if a row has no single class.
         lines: The number of each row in its table's file; otherwise counted from 0.
         notes: The rows, columns and files that were left out, the gaps that were filled, and unknown categories.
-        files: The file of each row, if they are pictures' files or in several files.
-        objects: A detector's objects in each picture, best first: `label` (a position in `labels`), `score`, `xmin` to `ymax`.
+        files: The file of each row, if they are images' files or in several files.
+        objects: A detector's objects in each image, best first: `label` (a position in `labels`), `score`, `xmin` to `ymax`.
         version: The version that answered, unless the model was a folder or a simulation's.
     """
 
@@ -59,7 +59,7 @@ class Predictions:
     def write(self, file: TextIO) -> None:
         """Write them as CSV: the file if there are `files`, the line, the predicted class, and a column for each label.
 
-        If each step has a class, each step has a row. A detector has a row for each object, or an empty one for a picture without any.
+        If each step has a class, each step has a row. A detector has a row for each object, or an empty one for an image without any.
         """
         rows, labels = csv.writer(file, lineterminator="\n"), [*map(_as_text, self.labels)]
         places = [[line] for line in self.lines.tolist()]
@@ -81,12 +81,12 @@ class Predictions:
 
 
 def predict(model: str | Path, rows: "RowsLike") -> Predictions:
-    """Apply a model to new rows, arrays or pictures, on this machine. They are read and encoded as its training data were.
+    """Apply a model to new rows, arrays or images, on this machine. They are read and encoded as its training data were.
 
     Args:
         model: The folder of a downloaded version, or that of a simulation.
         rows: A table's file, a DataFrame, a dict of columns, a list of dicts, or `DataOptions(csv=FILE, ...)`; an array, or its `.npy` or
-            `.npz` file; a picture's file or bytes, or a list of them; or a folder of such files. It needs no labels.
+            `.npz` file; an image's file or bytes, or a list of them; or a folder of such files. It needs no labels.
 
     Raises:
         UsageError: The folder has no model, the model does not take such input, or a column is missing or has an invalid cell.

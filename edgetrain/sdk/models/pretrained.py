@@ -71,7 +71,7 @@ def _publish(
     golden: GoldenTest,
     clock: Callable[[], float],
 ) -> PretrainedDocument:
-    """Store the files and the test picture of a version. The manifest is written last."""
+    """Store the files and the test image of a version. The manifest is written last."""
     bodies = sorted({**files, keys.GOLDEN_FILE: objects.golden_picture()}.items())
     manifest = Manifest(
         task=objects.TASK,

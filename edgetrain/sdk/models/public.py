@@ -67,7 +67,7 @@ class Models:
         subfolder `export`. Its `model.onnx` is the one that was promoted, or else the one that `export` writes.
 
         The format `int8` writes a detector whose `model.tflite` computes only with integers, by default into `models/TASK/VERSION-int8`.
-        It is calibrated on the task's training pictures, or on the folder `pictures`. The result's `int8` has its AP next to float's.
+        It is calibrated on the task's training images, or on the folder `pictures`. The result's `int8` has its AP next to float's.
         """
         from edgetrain.prediction.versions import with_onnx
         from edgetrain.sdk.models.documents import DownloadDocument
@@ -79,7 +79,7 @@ class Models:
             )
         if pictures is not None and format != "int8":
             raise UsageError(
-                f"pictures are for calibrating the format int8, and the format is {format}: leave them out, or choose int8"
+                f"images are for calibrating the format int8, and the format is {format}: leave them out, or choose int8"
             )
         manifest = self._find(task, version)
         if format == "keras" and manifest.has_trainer:
@@ -112,7 +112,7 @@ class Models:
         return DownloadDocument(task=manifest.task, version=manifest.version, folder=str(place.absolute()), files=files)
 
     def predict(self, task: str | Path, rows: "RowsLike", *, version: int | None = None) -> "Predictions":
-        """Apply a version to raw rows, arrays or pictures, on this machine, as `edgetrain.predict` does."""
+        """Apply a version to raw rows, arrays or images, on this machine, as `edgetrain.predict` does."""
         from edgetrain.prediction.versions import needed_files, unusable
         from edgetrain.sdk.models.predictions import predict_with
         from edgetrain.sdk.models.registry import checked_files

@@ -19,7 +19,7 @@ from edgetrain.tasks.compiler import building
 from edgetrain.tasks.files.memory import forget
 from edgetrain.tasks.registry import file_of
 
-#: Room for the objects of a picture, if a user names a detector's classes, and no data show how full the pictures are.
+#: Room for the objects of an image, if a user names a detector's classes, and no data show how full the images are.
 OBJECTS: Final = 64
 
 

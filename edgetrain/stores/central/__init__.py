@@ -1,1 +1,1 @@
-"""Stores of central training and serving: pictures, feedback, jobs, endpoints and promotions."""
+"""Stores of central training and serving: images, feedback, jobs, endpoints and promotions."""

@@ -1,4 +1,4 @@
-"""Write a data set's COCO files to DataBucket, with the manifests that list the pictures for a training job."""
+"""Write a data set's COCO files to DataBucket, with the manifests that list the images for a training job."""
 
 import hashlib
 import json
@@ -18,7 +18,7 @@ def write_part(
 ) -> tuple[FileEntry, FileEntry]:
     """Store a part's COCO file (`train` or `test`) and its channel's manifest, once, and return their entries for the index.
 
-    `document` names the pictures relative to `keys.pictures_prefix`; `bucket` is the name of the bucket `data`.
+    `document` names the images relative to `keys.pictures_prefix`; `bucket` is the name of the bucket `data`.
     """
     annotations = _put(data, keys.annotations(task, dataset_id, part), document)
     names = (image["file_name"] for image in document["images"])
@@ -46,7 +46,7 @@ def write_pieces(data: ObjectStore, task: str, dataset_id: str, part: str, piece
 def write_manifest(
     data: ObjectStore, bucket: str, task: str, dataset_id: str, part: str, names: Iterable[str]
 ) -> FileEntry:
-    """Store the manifest of a part's channel, once. It lists the COCO file and the named pictures."""
+    """Store the manifest of a part's channel, once. It lists the COCO file and the named images."""
     root = keys.pictures_prefix(task).removesuffix(PICTURES)
     pictures = sorted({f"{PICTURES}{name}" for name in names})
     annotations = keys.annotations(task, dataset_id, part).removeprefix(root)

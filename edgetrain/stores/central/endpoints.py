@@ -92,7 +92,7 @@ class SageMakerEndpoints:
     def detect(
         self, task: str, picture: bytes, media_type: str, *, min_score: float | None, max_detections: int | None
     ) -> EndpointAnswer:
-        """Return the detections of a task's endpoint in a picture; None selects the detector's default for a setting.
+        """Return the detections of a task's endpoint in an image; None selects the detector's default for a setting.
 
         Raises:
             RequestRefused: no version of the task has been promoted yet, or it is not a detector.

@@ -1,4 +1,4 @@
-"""Feedback: its rows are in the state table, its pictures in DataBucket (keys: `edgetrain.keys`)."""
+"""Feedback: its rows are in the state table, its images in DataBucket (keys: `edgetrain.keys`)."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -16,14 +16,14 @@ if TYPE_CHECKING:
 
 #: The attribute with a row's status, which queries can filter by.
 STATUS: Final = "status"
-#: Media type -> file extension of the picture's key.
+#: Media type -> file extension of the image's key.
 EXTENSIONS: Final = {"image/jpeg": "jpg", "image/png": "png"}
 #: Requests to DynamoDB for one page: each reads at most 1 MB of rows, from which other statuses are filtered out.
 READS: Final = 5
 
 
 class PictureBucket(ObjectStore, Protocol):
-    """DataBucket with presigned URLs for its pictures."""
+    """DataBucket with presigned URLs for its images."""
 
     def presigned(self, key: str, *, seconds: int) -> str:
         """Return a URL from which anyone may read the object for `seconds`."""
@@ -45,10 +45,10 @@ class FeedbackStore:
         self._client, self._table, self._data = client, table, data
         self._rows = TableRows(client, table)
 
-    # --- pictures
+    # --- images
 
     def incoming(self, picture_id: str) -> bytes:
-        """Return a picture that was sent for detection. Such pictures are kept for one day.
+        """Return an image that was sent for detection. Such images are kept for one day.
 
         Raises:
             ObjectNotFound: it does not exist, or was deleted.
@@ -58,10 +58,10 @@ class FeedbackStore:
                 return self._data.get(keys.incoming_picture(picture_id, extension))
             except ObjectNotFound:
                 continue
-        raise ObjectNotFound(f"no picture {picture_id} is stored")
+        raise ObjectNotFound(f"no image {picture_id} is stored")
 
     def picture(self, feedback: Feedback) -> bytes:
-        """Return the picture's bytes.
+        """Return the image's bytes.
 
         Raises:
             ObjectNotFound: it was deleted.
@@ -70,13 +70,13 @@ class FeedbackStore:
         return read_verified(self._data, feedback.picture_key, feedback.sha256)
 
     def picture_address(self, feedback: Feedback, *, seconds: int) -> str:
-        """Return a URL from which anyone may read the picture for `seconds`."""
+        """Return a URL from which anyone may read the image for `seconds`."""
         return self._data.presigned(feedback.picture_key, seconds=seconds)
 
     # --- rows
 
     def add(self, feedback: Feedback, picture: bytes, *, media_type: str) -> Feedback:
-        """Store the picture, then the row, unless the id has a row already. Return the stored row."""
+        """Store the image, then the row, unless the id has a row already. Return the stored row."""
         self._data.put_once(feedback.picture_key, picture, content_type=media_type)
         if self._put(feedback, ConditionExpression=ABSENT):
             return feedback
@@ -147,7 +147,7 @@ class FeedbackStore:
                 return
 
     def accepted(self, task: str) -> Iterator[Feedback]:
-        """Yield the accepted feedback. A picture that was corrected and accepted twice appears twice, with the same `sha256`."""
+        """Yield the accepted feedback. An image that was corrected and accepted twice appears twice, with the same `sha256`."""
         return self.rows(task, "ACCEPTED")
 
     # --- DynamoDB

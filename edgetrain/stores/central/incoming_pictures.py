@@ -1,4 +1,4 @@
-"""Store pictures for one day below a prefix of DataBucket."""
+"""Store images for one day below a prefix of DataBucket."""
 
 from typing import TYPE_CHECKING, Any
 
@@ -14,14 +14,14 @@ RETRY_AFTER = 5
 
 
 class S3PictureStore:
-    """Writes pictures. It needs no permission to read them."""
+    """Writes images. It needs no permission to read them."""
 
     def __init__(self, client: "S3Client", bucket: str) -> None:
         self._client = client
         self._bucket = bucket
 
     def keep(self, key: str, body: bytes, *, content_type: str, name: str) -> None:
-        """Store a picture with its sender's file name (ASCII, may be empty) as metadata. S3 stores all of it or nothing.
+        """Store an image with its sender's file name (ASCII, may be empty) as metadata. S3 stores all of it or nothing.
 
         Raises:
             ServiceBusy: S3 refused, or did not answer.
@@ -31,7 +31,7 @@ class S3PictureStore:
             self._client.put_object(Bucket=self._bucket, Key=key, Body=body, ContentType=content_type, **metadata)
         except (ClientError, BotoCoreError) as error:
             raise ServiceBusy(
-                "the picture cannot be stored at the moment, so no objects were detected in it",
+                "the image cannot be stored at the moment, so no objects were detected in it",
                 code="storage_unavailable",
                 retry_after=RETRY_AFTER,
             ) from error

@@ -1,6 +1,6 @@
 """Convert DETR's weights into `model.tflite` and the decoder of its `detector.json`.
 
-The model ends with the outputs of a single-shot detector: each of DETR's queries is an anchor that covers the whole picture. So endpoints
+The model ends with the outputs of a single-shot detector: each of DETR's queries is an anchor that covers the whole image. So endpoints
 and devices need no other decoder for it, and those of earlier releases can run it.
 """
 
@@ -44,7 +44,7 @@ def decoder_of(wanted: DetectorInput, queries: int) -> SsdDecoder:
 
 
 def _encodings(graph: Graph, boxes: Tensor) -> Tensor:
-    """Encode boxes relative to the whole picture, y before x: the inverse of `detection.boxes.decode_boxes`."""
+    """Encode boxes relative to the whole image, y before x: the inverse of `detection.boxes.decode_boxes`."""
     centre = graph.subtract(graph.columns(boxes, (1, 0)), graph.constant([0.5]))
     return graph.join(centre, _log(graph, graph.columns(boxes, (3, 2))))
 

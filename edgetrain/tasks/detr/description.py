@@ -41,7 +41,7 @@ normalisation into the convolutions, and rounded the weights to int8 and float16
 
 """
 
-#: The input size, the minimum score and the overlap were chosen on 50 of COCO's training pictures.
+#: The input size, the minimum score and the overlap were chosen on 50 of COCO's training images.
 INPUT: Final = DetectorInput(height=800, width=800, scale=1 / 255, offset=0.0)
 MIN_SCORE: Final = 0.8
 IOU: Final = 0.6

@@ -14,7 +14,7 @@ from edgetrain.tasks.model_writer import Array, ModelWriter, Operator, Tensor, c
 class Graph(ModelWriter):
     """A graph with one input, fixed shapes and float32 activations. Each operator's method returns its result.
 
-    If it is `compact`, convolutions have weights of int8, which halves their time. Dense layers and the convolution of the picture itself
+    If it is `compact`, convolutions have weights of int8, which halves their time. Dense layers and the convolution of the image itself
     then have float16: with int8 in its transformer, DETR loses five points of AP.
     """
 
@@ -30,7 +30,7 @@ class Graph(ModelWriter):
         """Convolve [1, height, width, in] with `kernel` [out, side, side, in], with side // 2 zeros at every edge."""
         side = kernel.shape[1]
         padding = schema.Padding.SAME
-        if stride > 1:  # SAME would put fewer zeros before the picture than after it
+        if stride > 1:  # SAME would put fewer zeros before the image than after it
             x, padding = self._padded(x, side // 2), schema.Padding.VALID
         extents = x.shape[1:3] if stride == 1 else _windows(x, side, stride)
         options = schema.Conv2DOptionsT(

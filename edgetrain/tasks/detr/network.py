@@ -27,7 +27,7 @@ DEVIATION: Final = (0.229, 0.224, 0.225)
 
 @dataclass(frozen=True)
 class Network:
-    """Adds DETR with these weights to a graph, whose input is a picture [1, height, width, 3] with values from 0 to 1."""
+    """Adds DETR with these weights to a graph, whose input is an image [1, height, width, 3] with values from 0 to 1."""
 
     graph: Graph
     weights: Mapping[str, Array]
@@ -35,7 +35,7 @@ class Network:
     def predictions(self) -> tuple[Tensor, Tensor]:
         """Return each query's logits [queries, categories + 1], "no object" last, and its box [queries, 4].
 
-        A box is centre x, centre y, width and height, as fractions of the picture.
+        A box is centre x, centre y, width and height, as fractions of the image.
         """
         graph = self.graph
         features = self._backbone()

@@ -1,4 +1,4 @@
-"""Run a float network on pictures, and choose the range that each tensor's 256 levels cover."""
+"""Run a float network on images, and choose the range that each tensor's 256 levels cover."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ from edgetrain.tasks.model_writer import Array, ModelWriter
 LEAST_LOGIT: Final = -7.0
 #: The logits' range ends this far above the highest one seen: neighbours that both reach the end would both be centres.
 HEADROOM: Final = 1.0
-#: Boxes matter only in cells with a logit above this, a score of 0.05, and in each picture's best cell.
+#: Boxes matter only in cells with a logit above this, a score of 0.05, and in each image's best cell.
 OBJECT_LOGIT: Final = -3.0
 
 
@@ -52,7 +52,7 @@ def observe(network: Network, pictures: Iterable[Array]) -> dict[int, Observed]:
 
 
 def _computed(network: Network, pictures: Iterable[Array]) -> Iterator[dict[int, Array]]:
-    """Yield all computed tensors for each picture."""
+    """Yield all computed tensors for each image."""
     writer = ModelWriter(str(network.input), network.shapes[network.input])
     written = {network.input: writer.input}
     for step in network.steps:

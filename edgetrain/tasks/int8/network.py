@@ -1,4 +1,4 @@
-"""Read the network of a detector's `model.tflite` as a list of steps: from the picture to the map, without the search for peaks."""
+"""Read the network of a detector's `model.tflite` as a list of steps: from the image to the map, without the search for peaks."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -73,7 +73,7 @@ class Network:
 def read_network(file: bytes) -> Network:
     """Return the network of a file that `edgetrain.tasks.compiler.freezing` has made, in any release. Its only output is the map.
 
-    Whatever does not depend on the picture becomes a constant, such as a kernel that is stored as float16.
+    Whatever does not depend on the image becomes a constant, such as a kernel that is stored as float16.
     """
     model = schema.ModelT.InitFromPackedBuf(file, 0)
     graph, values = model.subgraphs[0], _run_once(file)
@@ -106,7 +106,7 @@ def read_network(file: bytes) -> Network:
 
 
 def _run_once(file: bytes) -> Any:
-    """Return an interpreter that holds all tensors of the file, computed for a black picture."""
+    """Return an interpreter that holds all tensors of the file, computed for a black image."""
     interpreter = Interpreter(
         model_content=file,
         experimental_op_resolver_type=OpResolverType.BUILTIN_WITHOUT_DEFAULT_DELEGATES,

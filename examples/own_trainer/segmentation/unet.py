@@ -1,4 +1,4 @@
-"""A small U-Net, from folders of pictures and masks (docs/own_trainer.md#examples): edgetrain simulate --task unet.py --data labs"""
+"""A small U-Net, from folders of images and masks (docs/own_trainer.md#examples): edgetrain simulate --task unet.py --data labs"""
 
 import numpy as np
 import torch

@@ -1,4 +1,4 @@
-"""The deployed API from pictures to boxes: three real photographs, in all supported encodings, and the stored copies."""
+"""The deployed API from images to boxes: three real photographs, in all supported encodings, and the stored copies."""
 
 import base64
 import hashlib

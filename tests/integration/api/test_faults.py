@@ -23,7 +23,7 @@ PICTURE = photograph("chelsea")
 
 @pytest.fixture
 def detect(api):
-    """Check that the API works, and return a function that sends the picture."""
+    """Check that the API works, and return a function that sends the image."""
 
     def send():
         return api.request("POST", "/detections", json={"name": "cat.jpg", "file": base64.b64encode(PICTURE).decode()})
@@ -33,7 +33,7 @@ def detect(api):
 
 
 def stored(api):
-    """Return the stored pictures by key."""
+    """Return the stored images by key."""
     s3, bucket = api.cloud.connection.client("s3"), api.outputs.data_bucket
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix="incoming/")
     keys = [entry["Key"] for page in pages for entry in page.get("Contents", [])]
@@ -59,7 +59,7 @@ def serving(api):
 
 
 def whole(before, after):
-    """Return whether everything stored in the meantime is the complete picture."""
+    """Return whether everything stored in the meantime is the complete image."""
     return all(after[key] == PICTURE for key in after.keys() - before.keys())
 
 

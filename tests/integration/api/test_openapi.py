@@ -15,7 +15,7 @@ from tools import postman
 NEWMAN = PROJECT / "node_modules" / "newman" / "bin" / "newman.js"
 #: Checks of Schemathesis that cannot succeed, with the reason. All others run.
 LEFT_OUT = {
-    "positive_data_acceptance": "text that fits the schema of `file` is not yet a picture: only its bytes say",
+    "positive_data_acceptance": "text that fits the schema of `file` is not yet an image: only its bytes say",
     "unsupported_method": "API Gateway answers 404, not 405, to a method that a path has no route for",
     "allow_header_conformance": "and with that no Allow header",
 }

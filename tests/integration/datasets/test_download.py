@@ -99,7 +99,7 @@ BAD = {
     "a portal's page": (lambda _: b"<html>Sign in</html>", "did not arrive as a complete, valid archive"),
     "an early end": (lambda checkout: packed(checkout)[:-200], "did not arrive as a complete, valid archive"),
     "a path outside": (lambda checkout: packed(checkout, ("../x", b"x")), "is not a file or folder inside"),
-    "another picture": (
+    "another image": (
         lambda checkout: packed(write_files(checkout, {"BCCD/JPEGImages/a.jpg": b"x"})),
         "do not match their checksums",
     ),

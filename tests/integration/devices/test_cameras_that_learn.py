@@ -1,4 +1,4 @@
-"""The whole loop: three devices train a detector with masks, measure it and run it. No picture and no box reaches the cloud."""
+"""The whole loop: three devices train a detector with masks, measure it and run it. No image and no box reaches the cloud."""
 
 import base64
 import io
@@ -56,7 +56,7 @@ class Marks(Detection):
 
 @dataclass(frozen=True)
 class Case:
-    """A task's file, its input's side, the pictures, the options of the run, and the AP50 that it has to reach."""
+    """A task's file, its input's side, the images, the options of the run, and the AP50 that it has to reach."""
 
     task: str
     code: str
@@ -113,7 +113,7 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_picture_and_no_box(
         assert [training.wait(60) for training in trainings] == [0] * DEVICES, cameras[0].log.read_text()
         for round_ in done.rounds:
             assert len(round_.updates) == len(round_.reported.devices) == DEVICES
-            assert round_.examples + round_.reported.examples == len(own), "a picture is for training or for the test"
+            assert round_.examples + round_.reported.examples == len(own), "an image is for training or for the test"
         assert done.model.metrics["ap50"] == done.rounds[-1].metrics["ap50"] > case.aim
         assert done.model.metrics["ap"] > 0
         quality = done.model.verdict.quality
@@ -146,7 +146,7 @@ def test_devices_learn_and_detect_and_the_cloud_has_no_picture_and_no_box(
 
 
 def detect(camera: Camera, task: str, pictures: Sequence[AnnotatedPicture], *options: str | Path) -> list[dict]:
-    """Let a device look at pictures, and return its lines."""
+    """Let a device look at images, and return its lines."""
     (folder := camera.folder / f"seen{options[0]}").mkdir()
     for picture in pictures:
         (folder / Path(picture.name).name).write_bytes(picture.read())
@@ -156,7 +156,7 @@ def detect(camera: Camera, task: str, pictures: Sequence[AnnotatedPicture], *opt
 
 @contextmanager
 def planted(cloud: Cloud, picture: AnnotatedPicture, side: int) -> Iterator[None]:
-    """During the block, a bucket has a picture's compressed pixels, a table one of its boxes, and a log its file."""
+    """During the block, a bucket has an image's compressed pixels, a table one of its boxes, and a log its file."""
     s3, dynamodb, logs = (cloud.connection.client(name) for name in ("s3", "dynamodb", "logs"))
     arrays, box, name = io.BytesIO(), picture.boxes[0], "planted"
     np.savez_compressed(arrays, x=resize(read_picture(picture.read()).rgb, side, side).astype(np.uint8))

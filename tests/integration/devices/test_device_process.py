@@ -139,7 +139,7 @@ def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
     with machine.running() as program:
         result = machine.look("chelsea", "cat.png")
         assert (result["version"], result["detections"][0][0]) == (first, 7)
-        (row,) = eventually(lambda: list(feedback.rows(TASK)), "the picture arrives", pause=LONG_PAUSE)
+        (row,) = eventually(lambda: list(feedback.rows(TASK)), "the image arrives", pause=LONG_PAUSE)
         listed = machine.listed()
         assert (row.source, row.model_version) == (f"device:{listed['device']}", first)
         program.send_signal(signal.SIGKILL)

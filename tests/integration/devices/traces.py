@@ -1,4 +1,4 @@
-"""Search all that a cloud holds for pictures and their boxes, in the forms in which Edgetrain handles them anywhere."""
+"""Search all that a cloud holds for images and their boxes, in the forms in which Edgetrain handles them anywhere."""
 
 import base64
 import gzip
@@ -23,9 +23,9 @@ from edgetrain.sdk.cloud.connection import Connection
 PICTURE = re.compile(rb"\xff\xd8\xff[\xdb\xe0\xe1]|\x89PNG\r\n")
 BASE64 = re.compile(rb"[A-Za-z0-9+/_-]{64,}")
 NUMBER = re.compile(rb"(?<![\w.+/-])\d{1,4}(?:\.\d+)?(?![\w.+/-])")
-#: Bytes that identify a piece of a picture or a box.
+#: Bytes that identify a piece of an image or a box.
 PIECE = 16
-#: The largest mean difference of two thumbnails of one picture, in steps of 255.
+#: The largest mean difference of two thumbnails of one image, in steps of 255.
 ALIKE = 4
 
 
@@ -64,7 +64,7 @@ def _as_json(value: object) -> bytes:
 
 
 class Traces:
-    """Recognises pictures by name, by their pixels for a network with this `side`, and as files of any size; and their boxes."""
+    """Recognises images by name, by their pixels for a network with this `side`, and as files of any size; and their boxes."""
 
     def __init__(self, pictures: Sequence[AnnotatedPicture], side: int) -> None:
         self._names = re.compile("|".join(re.escape(Path(picture.name).stem) for picture in pictures).encode())
@@ -81,7 +81,7 @@ class Traces:
             self.add_boxes(rows[:, 1:5].tolist(), picture.width, picture.height)
 
     def add_boxes(self, corners: Iterable[Sequence[float]], width: int, height: int) -> None:
-        """Also recognise boxes, given as shares of a picture, in the notations of COCO, Pascal VOC, YOLO and detections."""
+        """Also recognise boxes, given as shares of an image, in the notations of COCO, Pascal VOC, YOLO and detections."""
         for left, top, right, bottom in corners:
             size = (right - left, bottom - top)
             self._boxes += [(left, top, right, bottom), ((left + right) / 2, (top + bottom) / 2, *size)]
@@ -100,7 +100,7 @@ class Traces:
         likely = compress(self._pieces.items(), _among(starts, _words(body)))
         yield from (kind for piece, kind in likely if piece in body)
         for start in PICTURE.finditer(body):
-            with suppress(OSError):  # weights may begin like a picture by chance
+            with suppress(OSError):  # weights may begin like an image by chance
                 if np.abs(self._thumbnails - _thumbnail(body[start.start() :])).mean(1).min() < ALIKE:
                     yield "picture"
         if b"\0" not in body:

@@ -51,7 +51,7 @@ class Refused(Exception):
 
 @dataclass
 class Callers:
-    """All clients of the API: a user with a picture, a reviewer, an operator, a device, a site, and a browser that trains."""
+    """All clients of the API: a user with an image, a reviewer, an operator, a device, a site, and a browser that trains."""
 
     api: DeployedApi
     folder: Path
@@ -60,7 +60,7 @@ class Callers:
     operator: dict[str, str]
 
     def first_refused(self, number: int) -> str | None:
-        """Call each route, and return the function of the first one that fails, or None. `number` generates new pictures."""
+        """Call each route, and return the function of the first one that fails, or None. `number` generates new images."""
         self._forget_browsers()
         try:
             self._ask_as_people(number)

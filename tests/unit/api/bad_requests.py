@@ -149,15 +149,15 @@ def _picture_rows() -> list[Row]:
         "a decompression bomb": (bomb, 413, "picture_dimensions"),
     }
     as_json = [
-        Row(f"picture in JSON: {name}", status, code, body=picture(body))
+        Row(f"image in JSON: {name}", status, code, body=picture(body))
         for name, (body, status, code) in pictures.items()
     ]
     as_body = [
-        Row(f"picture: {name}", status, code, headers=dict(AS_JPEG), body=body)
+        Row(f"image: {name}", status, code, headers=dict(AS_JPEG), body=body)
         for name, (body, status, code) in pictures.items()
     ]
     url = sent(file="data:image/jpeg;base64,")
-    return [*as_json, *as_body, Row("picture: an empty data URL", 400, "picture_empty", body=url)]
+    return [*as_json, *as_body, Row("image: an empty data URL", 400, "picture_empty", body=url)]
 
 
 def _header_rows() -> list[Row]:
@@ -167,7 +167,7 @@ def _header_rows() -> list[Row]:
         "a form": "multipart/form-data; boundary=x",
         "url-encoded": "application/x-www-form-urlencoded",
         "GIF": "image/gif",
-        "any picture": "image/*",
+        "any image": "image/*",
         "octets": "application/octet-stream",
         "another JSON": "application/ld+json",
         "UTF-16": "application/json; charset=utf-16",
@@ -273,8 +273,8 @@ def _feedback_rows() -> list[Row]:
         "a file that is no base64": (400, "file_invalid", feedback(file="!")),
         "a file that is text": (415, "picture_type", feedback(file=b64(TEXT))),
         "a file that is truncated": (400, "picture_damaged", feedback(file=b64(JPEG[:200]))),
-        "a picture that was never sent": (404, "sent_picture_not_found", feedback(file=None, picture=unknown)),
-        "a picture that is a path": (404, "sent_picture_not_found", feedback(file=None, picture="../models/x")),
+        "an image that was never sent": (404, "sent_picture_not_found", feedback(file=None, picture=unknown)),
+        "an image that is a path": (404, "sent_picture_not_found", feedback(file=None, picture="../models/x")),
         "a version that is a word": (400, "version_invalid", feedback(version="latest")),
         "a version that was never published": (404, "version_not_found", feedback(version="999")),
         "a task that is a path": (404, "task_not_found", feedback(task="../objects")),
@@ -286,7 +286,7 @@ def _feedback_rows() -> list[Row]:
         "a class that is none": (400, "class_invalid", feedback(objects=[[1000, *row[1:]]])),
         "a class below 0": (400, "class_invalid", feedback(objects=[[-1, *row[1:]]])),
         "half a class": (400, "class_invalid", feedback(objects=[[0.5, *row[1:]]])),
-        "a box beside the picture": (400, "box_invalid", feedback(objects=[[0, 0.1, 0.1, 1.01, 0.5]])),
+        "a box beside the image": (400, "box_invalid", feedback(objects=[[0, 0.1, 0.1, 1.01, 0.5]])),
         "a box in pixels": (400, "box_invalid", feedback(objects=[row, [0, 10, 10, 50, 50]])),
         "a box without width": (400, "box_invalid", feedback(objects=[[0, 0.1, 0.1, 0.1, 0.5]])),
         "a box that is turned round": (400, "box_invalid", feedback(objects=[[0, 0.5, 0.5, 0.1, 0.1]])),
@@ -295,7 +295,7 @@ def _feedback_rows() -> list[Row]:
         Row(f"feedback: {name}", status, code, path="/feedback", body=body, token="contributor")
         for name, (status, code, body) in wrong.items()
     ]
-    good = {"a picture with a box": feedback(), "nothing is there": feedback(objects=[])}
+    good = {"an image with a box": feedback(), "nothing is there": feedback(objects=[])}
     return [
         *rows,
         Row(
@@ -387,7 +387,7 @@ def _prediction_rows() -> list[Row]:
         "no body": (400, "input_invalid", path, JSON, b""),
         "no instances": (400, "input_invalid", path, JSON, sent(instances=[])),
         "half of JSON": (400, "input_invalid", path, JSON, one[:40]),
-        "too many pictures": (413, "input_too_large", path, JSON, sent(instances=[{"data": b64(JPEG)}] * 17)),
+        "too many images": (413, "input_too_large", path, JSON, sent(instances=[{"data": b64(JPEG)}] * 17)),
         "too many bytes": (413, "input_too_large", path, JSON, one.ljust(limits.PREDICTION_BYTES + 1)),
         "a form": (415, "input_type", path, {"content-type": "application/x-www-form-urlencoded"}, one),
         "compressed": (415, "input_type", path, {**JSON, "content-encoding": "gzip"}, one),

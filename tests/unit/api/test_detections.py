@@ -1,4 +1,4 @@
-"""POST /detections: the endpoint's input, the stored picture, and errors of services."""
+"""POST /detections: the endpoint's input, the stored image, and errors of services."""
 
 import io
 import threading

@@ -84,7 +84,7 @@ def models() -> dict[str, dict[str, bytes]]:
 
 @dataclass
 class MemoryFeedback:
-    """Accepted feedback with its pictures."""
+    """Accepted feedback with its images."""
 
     rows: list[Feedback] = field(default_factory=list)
     pictures: dict[str, bytes] = field(default_factory=dict)

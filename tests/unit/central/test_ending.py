@@ -226,7 +226,7 @@ def test_a_first_detector_has_to_beat_the_constant_box(central, models, monkeypa
     monkeypatch.setattr("edgetrain.central.score_model.constant_metrics", lambda *_: {"constant_ap50": 0.62})
     found = trained(central, models["trained"] | {keys.SPEC_FILE: json.dumps(spec).encode()})
     assert (found.is_good_enough, found.metrics["constant_ap50"]) == (is_good_enough, 0.62)
-    assert ("a constant box in every picture has 0.6200" in found.why) != is_good_enough
+    assert ("a constant box in every image has 0.6200" in found.why) != is_good_enough
     assert (found.quality.test.objects, found.quality.unmeasured, found.pictures[0].missed) == (1, "earlier", 1)
 
 

@@ -139,5 +139,5 @@ def test_a_picture_of_the_data_is_corrected_and_unknown_classes_are_left_out(det
 
 
 def test_classifiers_have_no_pictures_for_feedback(central):
-    with pytest.raises(InvalidRunInput, match="task 'digits' has no picture data"):
+    with pytest.raises(InvalidRunInput, match="task 'digits' has no image data"):
         central.start(min_feedback=1)

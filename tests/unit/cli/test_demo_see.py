@@ -20,7 +20,7 @@ LABELS = ["Person", "Cat", "Coffee cup"]
 
 
 class Playing:
-    """The fake cloud of the demo. Its API returns the results in `sees`, one for each picture."""
+    """The fake cloud of the demo. Its API returns the results in `sees`, one for each image."""
 
     def __init__(self, process, deployment):
         self.process, self.deployment = process, deployment

@@ -84,7 +84,7 @@ def test_the_deployed_api_is_asked(edgetrain_, api, picture, process, tmp_path, 
 
 
 def test_nothing_is_sent_that_cannot_be_right(edgetrain_, api, picture, tmp_path, monkeypatch):
-    (tmp_path / "note.jpg").write_text("not a picture")
+    (tmp_path / "note.jpg").write_text("not an image")
     for words, result in [
         ([str(tmp_path / "none.jpg")], "none.jpg"),
         ([str(tmp_path)], "cannot be read"),

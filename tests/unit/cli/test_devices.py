@@ -82,7 +82,7 @@ def test_the_exit_code_says_that_nothing_was_answered(edgetrain_, cloud, tmp_pat
     words = ("device", "run", "--once", option)
     assert "no version of task objects runs" in edgetrain_(*words, str(tmp_path / "a.jpg")).sentence
     cloud.roll_out(1)
-    for ran in (edgetrain_(*words, str(tmp_path / "a.jpg")), edgetrain_(*words, "-", stdin="no picture\n")):
+    for ran in (edgetrain_(*words, str(tmp_path / "a.jpg")), edgetrain_(*words, "-", stdin="no image\n")):
         assert ran.code == 2
         assert "none of the input was answered" in ran.stderr
 
@@ -121,13 +121,13 @@ def test_the_folder_of_keep_is_never_among_the_training_data(edgetrain_, cloud, 
     for inside in (data, data / "kept", tmp_path / "link" / "kept"):
         assert "on which this device trains task digits" in edgetrain_(*run, str(inside)).sentence
     assert not (data / "kept").exists()
-    assert "from which the pictures are read" in edgetrain_(*run, str(tmp_path)).sentence
+    assert "from which the images are read" in edgetrain_(*run, str(tmp_path)).sentence
     assert (
         "is not a writable folder" in edgetrain_(*run, str(tmp_path / "device" / "tasks" / "objects" / "lock")).sentence
     )
     keep = KeepOptions(tmp_path / "kept")
     with starting.open_device(tmp_path / "device", "other", send=None, api=None, http=cloud, say=print, keep=keep):
-        assert "another process keeps pictures" in edgetrain_(*run, str(keep.folder)).sentence
+        assert "another process keeps images" in edgetrain_(*run, str(keep.folder)).sentence
 
 
 def test_rows_on_standard_input(edgetrain_, cloud, monkeypatch):

@@ -126,7 +126,7 @@ def test_boxes_are_of_one_picture(edgetrain_, store):
 def test_the_same_from_python(store, tmp_path, boxes):
     feedback = cloud.deployment("local", tmp_path / "cloud", None).feedback
     assert feedback.show("a").image == jpeg(400, 300)
-    with pytest.raises(ObjectsInvalid, match="outside the picture"):
+    with pytest.raises(ObjectsInvalid, match="outside the image"):
         feedback.accept("a", boxes=[("cat", 0, 0, 200, 100)])
     assert [(box.label, box.xmax) for box in feedback.accept("a", boxes=boxes).objects] == [("cat", 0.5)]
     assert [[one.id for one in feedback.list(status=status)] for status in ("pending", "accepted")] == [["b"], ["a"]]

@@ -85,7 +85,7 @@ def test_the_current_data_replace_those_that_are_gone(edgetrain_, federation, in
 )
 def test_pictures_that_are_not_in_the_cloud(edgetrain_, federation, tmp_path, write, counts):
     publish(federation.models, dataset_id="at-sites")
-    assert "the cloud has no pictures of version 1 of task squares" in edgetrain_(*WORDS).sentence
+    assert "the cloud has no images of version 1 of task squares" in edgetrain_(*WORDS).sentence
     assert not (tmp_path / "models").exists()
     words = (*WORDS, "--pictures", str(write(tmp_path / "own")))
     result = edgetrain_(*words, "--json").document["int8"]
@@ -98,10 +98,10 @@ def test_refusals(edgetrain_, federation, index, tmp_path):
     publish(federation.models, dataset_id=index.dataset_id, epsilon=2.0)
     assert "its epsilon would not cover a calibration" in edgetrain_(*WORDS).sentence
     assert edgetrain_(*WORDS, "--pictures", "data").code == 0
-    assert "pictures are for calibrating the format int8" in edgetrain_(*WORDS[:3], "--pictures", "data").sentence
+    assert "images are for calibrating the format int8" in edgetrain_(*WORDS[:3], "--pictures", "data").sentence
     assert "nowhere does not exist" in edgetrain_(*WORDS, "--pictures", "nowhere").sentence
     (tmp_path / "bad").mkdir()
-    assert "bad has no pictures" in edgetrain_(*WORDS, "--pictures", "bad").sentence
+    assert "bad has no images" in edgetrain_(*WORDS, "--pictures", "bad").sentence
     (tmp_path / "bad" / "a.jpg").write_bytes(b"no picture")
     assert "a.jpg" in edgetrain_(*WORDS, "--pictures", "bad").sentence
     assert "has no models of single clients" in edgetrain_(*WORDS, "--client", "a").sentence

@@ -1,4 +1,4 @@
-"""Pictures in folders named after clients and classes."""
+"""Images in folders named after clients and classes."""
 
 import numpy as np
 import pytest
@@ -16,7 +16,7 @@ COLOURS = {"red": (255, 0, 0), "Blue": (0, 0, 255)}
 
 @pytest.fixture
 def folder(tmp_path):
-    """Create two clients with three pictures of each colour."""
+    """Create two clients with three images of each colour."""
     for client in ("Front door", "garden"):
         for name, colour in COLOURS.items():
             place = tmp_path / client / name

@@ -52,7 +52,7 @@ def pets(found):
 
 
 def twice(found):
-    """Two annotators drew boxes in one picture."""
+    """Two annotators drew boxes in one image."""
     found["images"].append(found["images"][0] | {"id": 70})
     found["annotations"][1]["image_id"] = 70
 
@@ -109,7 +109,7 @@ def test_the_same_things_are_in_the_pictures(tmp_path, how):
 
 
 def less(name, place=None):
-    """Return the expected result without a picture, or without an object in it."""
+    """Return the expected result without an image, or without an object in it."""
     left = {other: found for other, found in THINGS.items() if other != name}
     return left if place is None else {**THINGS, name: THINGS[name][:place] + THINGS[name][place + 1 :]}
 
@@ -124,7 +124,7 @@ LEFT_OUT = {
         less("c.jpg", 0),
         "Skipped annotations without a box: 1 (annotation 5)",
     ),
-    "a missing picture": (
+    "a missing image": (
         one("images", 1, file_name="door/z.jpg"),
         less("b.jpg"),
         f"{NOT_THERE} (door/z.jpg)",
@@ -287,15 +287,15 @@ def test_pictures_without_any_box_are_refused(tmp_path):
         CocoFolder(file, folder)
 
 
-# --- pictures
+# --- images
 
 
 @pytest.mark.parametrize(
     ("body", "reason"),
     [
-        (jpeg(400, 200)[:-40], "the picture is damaged: it ends too early"),
+        (jpeg(400, 200)[:-40], "the image is damaged: it ends too early"),
         (b"GIF89a", "the bytes are neither a JPEG nor a PNG file"),
-        (b"", "the picture is empty: expected a JPEG or PNG file"),
+        (b"", "the image is empty: expected a JPEG or PNG file"),
     ],
 )
 def test_a_bad_picture_is_left_out(tmp_path, body, reason):
@@ -335,11 +335,11 @@ def test_a_picture_that_was_scaled_since_keeps_its_boxes_in_place(tmp_path):
     assert things(CocoFolder(file, folder))["a.jpg"][0] == ("dog", [50, 25, 100, 50], False)
 
 
-#: Upright, the picture is 200 x 400 with the dog at [20, 300, 60, 80]. EXIF orientation 6 rotates the stored pixels clockwise by 90
+#: Upright, the image is 200 x 400 with the dog at [20, 300, 60, 80]. EXIF orientation 6 rotates the stored pixels clockwise by 90
 #: degrees.
 UPRIGHT = ("dog", [20, 300, 60, 80], False)
 TURNED = {
-    "a program that turns pictures": ({"width": 200, "height": 400}, {"bbox": [20, 300, 60, 80]}, {}),
+    "a program that turns images": ({"width": 200, "height": 400}, {"bbox": [20, 300, 60, 80]}, {}),
     "a program that does not": ({"width": 400, "height": 200}, {"bbox": [300, 120, 80, 60]}, {}),
     "a size from before the turn": ({"width": 400, "height": 200}, {"bbox": [20, 300, 60, 80]}, {}),
     "Label Studio": ({"width": 400, "height": 200}, {"bbox": [20, 300, 60, 80], "segmentation": []}, {"contributor": "Label Studio"}),
@@ -390,7 +390,7 @@ def test_a_folder_that_all_pictures_share_is_no_client(tmp_path):
         (folder / "images").mkdir(exist_ok=True)
         (folder / "images" / f"{image['id']}.jpg").write_bytes(jpeg(image["width"], image["height"]))
     for place in (folder, folder / "images"):
-        assert CocoFolder(file, place).clients() == ["client-000", "client-001"], "two pictures each"
+        assert CocoFolder(file, place).clients() == ["client-000", "client-001"], "two images each"
 
 
 def test_clients_are_called_after_folders_of_any_name(tmp_path):
@@ -411,7 +411,7 @@ def test_clients_are_called_after_folders_of_any_name(tmp_path):
 
 def test_too_many_pictures_of_a_client_are_refused_before_any_is_read(tmp_path, monkeypatch):
     monkeypatch.setattr(
-        "edgetrain.datasets.boxes.annotated_folder.read_header", partial(pytest.fail, "a picture is read")
+        "edgetrain.datasets.boxes.annotated_folder.read_header", partial(pytest.fail, "an image is read")
     )
     with pytest.raises(
         DataFileInvalid, match="client door has 2 images: expected at most 1; split them with --clients 4 or more"

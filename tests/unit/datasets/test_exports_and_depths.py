@@ -1,4 +1,4 @@
-"""CVAT's exports, poses, names that only look like conventions, and pictures with more than 8 bits."""
+"""CVAT's exports, poses, names that only look like conventions, and images with more than 8 bits."""
 
 import numpy as np
 import pytest

@@ -15,7 +15,7 @@ ALL = {"train": "ab", "validation": "c", "test": "d"}
 
 
 def layout(file, folder, words=("train", "val", "test"), name="{}.jpg"):
-    """Return the files of three splits, from patterns for the COCO file and the pictures' folder."""
+    """Return the files of three splits, from patterns for the COCO file and the images' folder."""
     files = {}
     for word, stems in zip(words, ALL.values(), strict=False):
         files[file.format(word)] = coco(*(name.format(stem, word) for stem in stems))
@@ -31,7 +31,7 @@ LAYOUTS = {
     "below images": layout("annotations/instances_{}.json", "images/{}"),
     "Roboflow": layout("{}/_annotations.coco.json", "{}", ("train", "valid", "test")),
     "FiftyOne": layout("{}/labels.json", "{}/data", ("train", "validation", "test")),
-    "one folder of pictures": layout("{}.json", "images"),
+    "one folder of images": layout("{}.json", "images"),
     "paths with the split": layout("{}.json", "{}", name="C:\\me\\{1}\\{0}.jpg"),
     "unpacked on a Mac": layout("set/{}.JSON", "set/{}", ("Training", "Val", "Testing"))
     | {"__MACOSX/set/train.json": "x"},
@@ -86,7 +86,7 @@ CHANGED = {
         ALL | {"train": "a", "validation": "bc"},
         "Removed images from the training split that are also in the validation split: 1 (images/b.jpg)",
     ),
-    "validation on the training pictures": (
+    "validation on the training images": (
         {"train.json": coco("a.jpg", "b.jpg"), "val.json": coco("a.jpg", "b.jpg"), "a.jpg": None, "b.jpg": None},
         {"drawn": "ab"},
         "The validation split contains all training images: they are used only for training",

@@ -31,7 +31,7 @@ def jpeg(width: int, height: int, colour=(90, 120, 200)) -> bytes:
 
 
 def read_all(source):
-    """Read all pictures, because parts are loaded lazily."""
+    """Read all images, because parts are loaded lazily."""
     return [part.x[:] for part in source]
 
 
@@ -41,7 +41,7 @@ def box(id_, image, category, bbox, **more):
 
 @pytest.fixture
 def coco(tmp_path):
-    """Return a function that writes a COCO folder: four pictures of two cameras. `change` may corrupt its content."""
+    """Return a function that writes a COCO folder: four images of two cameras. `change` may corrupt its content."""
 
     def write(change=lambda document: None):
         document = {
@@ -94,7 +94,7 @@ def test_pictures_without_a_camera_are_spread_over_clients(coco):
             del image["camera"]
 
     collection = CocoFolder(*coco(forget))
-    assert collection.clients() == ["client-000", "door"], "two pictures are enough for one client"
+    assert collection.clients() == ["client-000", "door"], "two images are enough for one client"
 
 
 def test_a_picture_that_cannot_be_decoded_is_named(coco):
@@ -103,7 +103,7 @@ def test_a_picture_that_cannot_be_decoded_is_named(coco):
     header = struct.pack(">IIBBBBB", 40, 20, 8, 2, 0, 0, 0)
     body = PNG_SIGNATURE + chunk(b"IHDR", header) + chunk(b"IDAT", b"no pixels") + chunk(b"IEND")
     (folder / "door/a.jpg").write_bytes(body)
-    with pytest.raises(DataFileInvalid, match=r"a.jpg \(image 7\): the picture is damaged: it cannot be decoded"):
+    with pytest.raises(DataFileInvalid, match=r"a.jpg \(image 7\): the image is damaged: it cannot be decoded"):
         read_all(PictureSource(DETECTION, CocoFolder(file, folder), HALF))
 
 

@@ -224,7 +224,7 @@ REFUSED = {
         CLEAN.partition("\n")[2],
         "--label-column; the file has no header, so its columns are called 1 to 4",
     ),
-    "a picture": (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", " is not a table: expected text, a workbook or Parquet"),
+    "an image": (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", " is not a table: expected text, a workbook or Parquet"),
     "two columns of labels": (CLEAN.replace("wind", "label"), ": 2 columns are named label: expected only one"),
     "an open quote": (
         CLEAN.replace("21,", '"21,'),

@@ -21,7 +21,7 @@ SAME = {
     "an empty line first": f'\n<?xml version="1.0"?>{voc()}',
     "decimal commas and spaces": voc(thing(" dog\n", CORNERS.replace("0<", "0,0 <")), size=("400,0", "200.0")),
     "no size": voc(size=("", 0)),
-    "a picture that was scaled since": voc(
+    "an image that was scaled since": voc(
         thing(corners="<xmin>50</xmin><ymin>25</ymin><xmax>150</xmax><ymax>75</ymax>"), size=(200, 100)
     ),
     "capitals and a namespace": voc().replace("xmin", "XMin").replace("<annotation", '<annotation xmlns="urn:x"'),
@@ -59,7 +59,7 @@ LAYOUTS = {
     "Roboflow": layout("{1}/{0}.xml", "{1}/{0}.jpg", ("train", "valid", "test")) | {"__MACOSX/train/a.xml": "x"},
     "splits above": layout("{1}/labels/{0}.XML", "{1}/images/{0}.png"),
     "splits below": layout("annotations/{1}/{0}.xml", "images/{1}2020/{0}.jpg"),
-    "splits of the pictures only": layout("xmls/{0}.jpg.xml", "{1}_images/{0}.jpg"),
+    "splits of the images only": layout("xmls/{0}.jpg.xml", "{1}_images/{0}.jpg"),
 }
 
 
@@ -99,13 +99,13 @@ NOTED = {
     "two spellings": (voc(thing(), thing("Dog")), {}, [DOG], "another spelling elsewhere: 1 (Dog is read as dog)"),
     "a code page": (voc(thing("Bär")).encode("cp1252"), {}, [("Bär", *DOG[1:])], "are not UTF-8"),
     "no XML file": (voc(), {"b.jpg": None}, [DOG], "Skipped images without an XML file: 1 (b.jpg)"),
-    "a picture that has its own file": (
+    "an image that has its own file": (
         voc(),
         {"b.xml": voc(thing("cat"), filename="a.jpg")},
         [DOG],
         "whose image is missing or has another XML file: 1 (b.xml)",
     ),
-    "another picture's name": (voc(filename="b.jpg"), {"b.jpg": None}, [DOG], "<filename> is another image"),
+    "another image's name": (voc(filename="b.jpg"), {"b.jpg": None}, [DOG], "<filename> is another image"),
     "a bitmap": (voc(), {"b.xml": voc(), "b.bmp": b"BM"}, [DOG], "cannot be read: 1 (b.bmp: the bytes are neither"),
     "other XML": (voc(), {"pom.xml": "<project/>"}, [DOG], "not in Pascal VOC format: 1 (pom.xml)"),
     "not listed": (voc(), {"b.xml": voc(), "b.jpg": None, "train.txt": "a"}, [DOG], "none of the splits: 1 (b.jpg)"),

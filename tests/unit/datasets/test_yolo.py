@@ -94,16 +94,16 @@ def test_no_other_folder_is_taken_for_a_missing_split(tmp_path):
 
 
 NOTED = {
-    "a background picture": ({"b.jpg": None}, {"b.jpg": []}, "count as images without objects: 1 (b.jpg)"),
+    "a background image": ({"b.jpg": None}, {"b.jpg": []}, "count as images without objects: 1 (b.jpg)"),
     "a plot": ({"runs/b.jpg": None}, {}, "Skipped images in folders without label files: 1 (runs/b.jpg)"),
-    "no picture": ({"b.txt": YOLO}, {}, "Skipped label files that belong to no imported image: 1 (b.txt)"),
+    "no image": ({"b.txt": YOLO}, {}, "Skipped label files that belong to no imported image: 1 (b.txt)"),
     "only listed": ({"train.txt": "a.jpg\nz.jpg"}, {}, "Skipped images that are not in the folder: 1 (z.jpg)"),
     "labels named like a list": (
         {"test1.jpg": None, "test1.txt": YOLO * 2},
         {"test1.jpg": [DOG]},
         "Skipped duplicate annotations: 1",
     ),
-    "a turned picture": (
+    "a turned image": (
         {"a.jpg": jpeg(400, 200, exif=exif(6))},
         {"a.jpg": [("dog", [50, 100, 100, 200], False)]},
         "boxes are applied to the upright image: 1 (a.jpg)",

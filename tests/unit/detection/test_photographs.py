@@ -1,4 +1,4 @@
-"""Pictures of any size."""
+"""Images of any size."""
 
 import io
 import warnings

@@ -1,4 +1,4 @@
-"""Decode, rotate and scale pictures."""
+"""Decode, rotate and scale images."""
 
 import io
 import struct
@@ -24,7 +24,7 @@ def pixels(body):
     return np.asarray(Image.open(io.BytesIO(body)).convert("RGB"))
 
 
-# --- kinds of pictures
+# --- kinds of images
 
 
 def test_a_png_comes_out_as_it_is():

@@ -20,7 +20,7 @@ PICTURES = 60
 
 
 def counted_by_coco(detected, objects, min_score):
-    """Return [pictures, classes, (objects, right, wrong)], from the tool's matches of only the boxes that a user gets."""
+    """Return [images, classes, (objects, right, wrong)], from the tool's matches of only the boxes that a user gets."""
 
     def box(xmin, ymin, xmax, ymax):
         return [640 * xmin, 480 * ymin, 640 * (xmax - xmin), 480 * (ymax - ymin)]
@@ -109,14 +109,14 @@ def test_a_poor_detector_that_fails_on_its_training_pictures_too():
     assert verdict.sentences() == [
         (
             "This is a poor detector. At the threshold 0.27 it finds 36 % of the objects; 65 % of its boxes are wrong (AP50 0.200). "
-            "That is on 63 test pictures; the threshold was chosen on other pictures."
+            "That is on 63 test images; the threshold was chosen on other images."
         ),
         (
-            "It fails on its training pictures, too: on 63 of them it finds 45 % of the objects; 55 % of its boxes are wrong "
+            "It fails on its training images, too: on 63 of them it finds 45 % of the objects; 55 % of its boxes are wrong "
             "(AP50 0.340)."
         ),
         (
-            "More pictures will not help yet. Try the larger model (import or build with `--model mobilenet-large`) and more epochs "
+            "More images will not help yet. Try the larger model (import or build with `--model mobilenet-large`) and more epochs "
             "(`--epochs`), and check that every object has a label, with the right class and a tight box."
         ),
     ]
@@ -144,8 +144,8 @@ def test_a_detector_is_poor_if_its_ap50_or_its_f1_is_below_one_half(test, is_poo
     [
         ({"model": LARGE}, "Try more rounds (`--rounds`), and check", "larger"),
         ({"task": "insects"}, "Try a larger model and more rounds", "mobilenet"),
-        ({"training": findings(0.9, 90, 5)}, "It does well on its training pictures", "larger"),
-        ({"training": findings(0.9, 90, 5)}, "Add more and more varied pictures", "fails on its training"),
+        ({"training": findings(0.9, 90, 5)}, "It does well on its training images", "larger"),
+        ({"training": findings(0.9, 90, 5)}, "Add more and more varied images", "fails on its training"),
         ({"training": None, "unmeasured": "remote"}, "because they stay on devices or at sites", "will not help"),
         ({"training": None, "unmeasured": "private"}, "because a private run publishes nothing", "will not help"),
         ({"test": findings(0.8, 2, 0), "chosen_on": "nothing"}, "the threshold does not suit it", "larger"),
@@ -153,7 +153,7 @@ def test_a_detector_is_poor_if_its_ap50_or_its_f1_is_below_one_half(test, is_poo
         (
             {"tested_by": "sites", "chosen_on": "test"},
             "of sites; the threshold was chosen on the same",
-            "other pictures",
+            "other images",
         ),
         ({"test": Findings(objects=0, right=0, wrong=3, pictures=2, ap50=0)}, "have no objects", "poor"),
     ],

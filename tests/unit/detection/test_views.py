@@ -1,4 +1,4 @@
-"""Random views of pictures whose objects are bright rectangles on black."""
+"""Random views of images whose objects are bright rectangles on black."""
 
 import numpy as np
 import pytest
@@ -11,7 +11,7 @@ BOX = (0.1, 0.3, 0.4, 0.8)
 
 
 def examples(count=3, room=8, box=BOX, crowd=0):
-    """Return pictures that have one object each. Its class is the number of its bright channel."""
+    """Return images that have one object each. Its class is the number of its bright channel."""
     x, y = np.zeros((count, HEIGHT, WIDTH, 3), np.uint8), np.zeros((count, room, 6), np.float32)
     left, top, right, bottom = np.rint(np.multiply(box, (WIDTH, HEIGHT) * 2)).astype(int)
     y[..., 0] = -1

@@ -157,7 +157,7 @@ def test_other_video_gets_the_command_that_converts_it(device, camera):
 def test_a_camera_needs_a_model_of_pictures(machine, cloud, camera, monkeypatch):
     use_matrices(monkeypatch)
     cloud.roll_out(1, model="rows")
-    with pytest.raises(UsageError, match="does not take pictures"):
+    with pytest.raises(UsageError, match="does not take images"):
         run(machine.start(send=None), camera([FRAME]), once=True)
 
 

@@ -86,7 +86,7 @@ def test_pictures_that_do_not_fit_into_the_memory_are_refused_before_they_are_de
     assert len(DataFolder(tmp_path, print).examples(spec).x) == len(EXPECTED)
     monkeypatch.setattr("edgetrain.device.data.usable_memory", lambda: needed - 1)
     monkeypatch.delattr(pictures, "read_picture")
-    with pytest.raises(DataFileInvalid, match=f"has {len(EXPECTED)} pictures: expected at most {len(EXPECTED) - 1}, "):
+    with pytest.raises(DataFileInvalid, match=f"has {len(EXPECTED)} images: expected at most {len(EXPECTED) - 1}, "):
         DataFolder(tmp_path, print).examples(spec)
 
 

@@ -1,4 +1,4 @@
-"""A stream of bytes is split into its pictures, however it is cut and whatever is between them."""
+"""A stream of bytes is split into its images, however it is cut and whatever is between them."""
 
 import io
 import random
@@ -14,7 +14,7 @@ PICTURES = [jpeg(), jpeg(41, progressive=True), jpeg(42, exif=THUMBNAIL), png(),
 
 
 def split(stream: bytes, size: int = 1 << 16, **settings: int) -> list[bytes | str]:
-    """Return the pictures, and the messages about torn ones."""
+    """Return the images, and the messages about torn ones."""
     frames = Frames(**settings)
     found = [one for at in range(0, len(stream), size) for one in frames.read(stream[at : at + size])]
     return [one if isinstance(one, bytes) else str(one) for one in (*found, *frames.read(b"", is_last=True))]
@@ -30,7 +30,7 @@ def test_a_cut_anywhere_loses_at_most_the_next_picture():
     first, *others = PICTURES
     for at in range(1, len(first)):
         assert split(first[:at] + b"".join(others))[-3:] == others[1:], at
-        assert split(first[at:] + b"".join(others)) == others, "the stream was joined in the middle of a picture"
+        assert split(first[at:] + b"".join(others)) == others, "the stream was joined in the middle of an image"
 
 
 def test_a_torn_picture_is_reported():
@@ -55,7 +55,7 @@ def test_the_preview_in_a_phones_file_is_no_frame():
 
 def test_an_endless_picture_is_given_up():
     endless = jpeg()[:-2] + bytes(9_000)
-    assert split(endless + jpeg(), 100, largest=5_000) == ["the picture has more than 5,000 bytes", jpeg()]
+    assert split(endless + jpeg(), 100, largest=5_000) == ["the image has more than 5,000 bytes", jpeg()]
 
 
 def test_neither_pictures_nor_rubbish_are_kept():

@@ -147,7 +147,7 @@ def test_a_folder_of_arrays_with_bad_files(machine, cloud, tmp_path: Path):
     assert "a.npy cannot be read" in damaged
     assert not_finite.startswith("b.npy, row 1")
     assert short.startswith("c.json, row 1 has the shape [1]")
-    assert picture.startswith("d.jpg: task pumps does not take pictures")
+    assert picture.startswith("d.jpg: task pumps does not take images")
 
 
 def test_a_picture_on_standard_input(machine, cloud):

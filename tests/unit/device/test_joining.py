@@ -241,7 +241,7 @@ def test_a_machine_without_a_battery_reports_none(tmp_path: Any):
 @pytest.mark.parametrize(
     ("files", "message"),
     [
-        ({}, "has no data: expected tables, .npz files, pictures with boxes"),
+        ({}, "has no data: expected tables, .npz files, images with boxes"),
         ({"a": {"x": X}}, "a.npz has the arrays x: expected x and y"),
         ({"a": {"x": X, "y": Y[1:]}}, "a.npz: 9 samples in x, 8 labels in y"),
         ({"a": {"x": X, "y": Y + np.float32(np.nan)}}, "a.npz, sample 0: y is nan: expected a label"),

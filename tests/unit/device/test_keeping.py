@@ -1,4 +1,4 @@
-"""`device run --keep`: doubtful pictures stay on the device, and `device train` reads those that their owner has moved."""
+"""`device run --keep`: doubtful images stay on the device, and `device train` reads those that their owner has moved."""
 
 import shutil
 from dataclasses import dataclass, field, replace
@@ -55,7 +55,7 @@ class Camera:
         self.keeper = Keeper(chosen, Scenes(self.root / "scenes", disk), disk, self.said.append, lambda: self.now)
 
     def see(self, picture: int | np.ndarray | bytes, doubtful=(FOX,), labels=LABELS) -> int:
-        """Return the number of pictures in the folder afterwards."""
+        """Return the number of images in the folder afterwards."""
         body = scene(picture) if isinstance(picture, int) else picture
         body = body if isinstance(body, bytes) else file_of(Image.fromarray(body), "JPEG")
         self.keeper.offer(

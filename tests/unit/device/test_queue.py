@@ -1,4 +1,4 @@
-"""Pictures that wait on disk: limited in size, oldest first, and complete."""
+"""Images that wait on disk: limited in size, oldest first, and complete."""
 
 from itertools import count
 from pathlib import Path

@@ -88,7 +88,7 @@ def test_a_device_polls_at_the_pace_of_a_large_fleet(machine, cloud: Deployment,
     while cloud.now < began + pause:
         cloud.now += runner.turn()
     assert pause > limits.DEVICE_REPORT_SECONDS
-    assert cloud.asked == (["POST /device/feedback"] if is_rolled_out else []), "pictures do not wait"
+    assert cloud.asked == (["POST /device/feedback"] if is_rolled_out else []), "images do not wait"
     assert cloud.now == began + pause
     runner.turn()
     assert cloud.asked[-2:] == ["GET /device/models/objects", "POST /device/reports"]

@@ -1,4 +1,4 @@
-"""In-memory services for the API: endpoints, the bucket of pictures, published versions, and Lambda's context."""
+"""In-memory services for the API: endpoints, the bucket of images, published versions, and Lambda's context."""
 
 import hashlib
 import json
@@ -21,7 +21,7 @@ ROWS = [[0, 0.9, 0.1, 0.2, 0.5, 0.75], [2, 0.4, 0.0, 0.0, 1.0, 1.0]]
 
 @dataclass
 class FakeEndpoints:
-    """Endpoints that return `rows` for every picture. `asked` has the requests, and `raises` an exception to raise instead.
+    """Endpoints that return `rows` for every image. `asked` has the requests, and `raises` an exception to raise instead.
 
     `tasks` are detectors with an endpoint of their own, `shared` those without, and `predictors` the other served tasks.
     """

@@ -8,7 +8,7 @@ from pathlib import Path
 from edgetrain.datasets.boxes.pictures import PictureCollection
 from tests.unit.fakes.coco import annotation, jpeg
 
-#: Path -> content. None is a picture of 400 x 200 pixels whose bytes differ from all others'.
+#: Path -> content. None is an image of 400 x 200 pixels whose bytes differ from all others'.
 Files = Mapping[str, str | bytes | None]
 #: The box that `voc`, `coco` and `YOLO` describe.
 DOG = ("dog", [100, 50, 200, 100], False)
@@ -34,7 +34,7 @@ def voc(*objects: str, filename: str = "", size: tuple[object, object] = (400, 2
 
 
 def coco(*names: str, categories: tuple[str, ...] = ("cat", "dog"), boxes: bool = True) -> str:
-    """Return a COCO file with a dog in each picture. All ids begin with 1."""
+    """Return a COCO file with a dog in each image. All ids begin with 1."""
     images = [{"id": id_, "file_name": name, "width": 400, "height": 200} for id_, name in enumerate(names, 1)]
     dogs = [annotation(image["id"], image["id"], categories.index("dog") + 1, DOG[1]) for image in images if boxes]
     named = [{"id": id_, "name": name} for id_, name in enumerate(categories, 1)]
@@ -42,7 +42,7 @@ def coco(*names: str, categories: tuple[str, ...] = ("cat", "dog"), boxes: bool 
 
 
 def splits(collection: PictureCollection) -> dict[str, str]:
-    """Return the stems of the pictures in each split, sorted and joined; `drawn` are those from which the import draws a test set."""
+    """Return the stems of the images in each split, sorted and joined; `drawn` are those from which the import draws a test set."""
     stems: dict[str, list[str]] = {}
     for picture in collection:
         split = "validation" if picture.validation else {None: "drawn", False: "train", True: "test"}[picture.held_out]

@@ -12,7 +12,7 @@ from edgetrain.datasets.boxes.pictures import PictureCollection
 
 Document = dict[str, Any]
 SIZES = {"door/a.jpg": (400, 200), "door/b.jpg": (400, 200), "gate/c.jpg": (300, 300), "gate/d.jpg": (300, 300)}
-#: Objects by picture name.
+#: Objects by image name.
 THINGS = {
     "a.jpg": [("dog", [100, 50, 200, 100], False), ("person", [0, 0, 40, 45.5], True)],
     "b.jpg": [],
@@ -47,7 +47,7 @@ def document() -> Document:
 
 
 def write(folder: Path, change: Callable[[Document], object] = lambda document: None) -> tuple[Path, Path]:
-    """Write four pictures of two cameras, and their COCO file, which `change` may corrupt."""
+    """Write four images of two cameras, and their COCO file, which `change` may corrupt."""
     for number, (name, size) in enumerate(SIZES.items()):
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(jpeg(*size, colour=(50, 50, 20 * number)))
@@ -58,7 +58,7 @@ def write(folder: Path, change: Callable[[Document], object] = lambda document: 
 
 
 def things(collection: PictureCollection) -> dict[str, list[tuple[str, list[float], bool]]]:
-    """Return the objects in a collection's pictures."""
+    """Return the objects in a collection's images."""
     return {
         Path(picture.where.split(" (")[0]).name: [
             (

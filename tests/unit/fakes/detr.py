@@ -85,7 +85,7 @@ def _features(w, rgb):
 
 
 def _position(row, column):
-    """Return the encoding of a cell, whose lower right corner is given as fractions of the picture."""
+    """Return the encoding of a cell, whose lower right corner is given as fractions of the image."""
     half = WIDTH // 2
     return [
         (np.cos if i % 2 else np.sin)(2 * np.pi * place / 10_000 ** (2 * (i // 2) / half))

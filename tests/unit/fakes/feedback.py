@@ -70,7 +70,7 @@ class FakeFeedback:
 
 
 def waiting_feedback(name: str = "f", **more: Any) -> Feedback:
-    """Return a pending row with the picture `PICTURE`."""
+    """Return a pending row with the image `PICTURE`."""
     settings = {
         "id": name,
         "task": "objects",

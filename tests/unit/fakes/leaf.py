@@ -11,7 +11,7 @@ PIXELS = 784
 
 
 def samples(count: int, seed: int = 0) -> dict[str, list]:
-    """Return `x` and `y` of one writer: white pictures with some ink, in steps of 1/255."""
+    """Return `x` and `y` of one writer: white images with some ink, in steps of 1/255."""
     rng = np.random.default_rng(seed)
     x = np.where(rng.random((count, PIXELS)) < 0.8, 1.0, rng.integers(0, 256, (count, PIXELS)) / 255)
     return {"x": x.tolist(), "y": rng.integers(0, 62, count).tolist()}

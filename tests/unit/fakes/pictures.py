@@ -1,4 +1,4 @@
-"""Create pictures, and files that only look like pictures, in memory."""
+"""Create images, and files that only look like images, in memory."""
 
 import io
 import struct
@@ -13,7 +13,7 @@ CHANNELS = {GREY: 1, RGB: 3, PALETTE: 1, GREY_ALPHA: 2, RGB_ALPHA: 4}
 
 
 def gradient(width: int, height: int) -> Image.Image:
-    """Return a picture in which red increases to the right and green downwards, so that each corner has its own colour."""
+    """Return an image in which red increases to the right and green downwards, so that each corner has its own colour."""
     x = np.linspace(0, 255, width).astype(np.uint8)[None, :].repeat(height, 0)
     y = np.linspace(0, 255, height).astype(np.uint8)[:, None].repeat(width, 1)
     return Image.fromarray(np.stack([x, y, np.full_like(x, 40)], axis=-1))

@@ -1,4 +1,4 @@
-"""A public data set of four pictures."""
+"""A public data set of four images."""
 
 from dataclasses import replace
 from pathlib import Path

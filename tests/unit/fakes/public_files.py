@@ -17,7 +17,7 @@ PLAY = "ROMEO:\nAy me,\nsad hours.\n\nFirst Citizen:\nSpeak.\n\nGHOST:\n\nRomeo:
 
 
 def pictures(count: int, *shape: int) -> tuple[np.ndarray, np.ndarray]:
-    """Return random pictures, which differ with their number, and labels."""
+    """Return random images, which differ with their number, and labels."""
     return np.random.default_rng(count).integers(0, 256, (count, *shape), np.uint8), np.arange(
         count, dtype=np.uint8
     ) % 10

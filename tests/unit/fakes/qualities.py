@@ -14,7 +14,7 @@ def findings(ap50: float, right: int, wrong: int) -> Findings:
     return Findings(objects=100, right=right, wrong=wrong, pictures=63, ap50=ap50, classes=classes)
 
 
-#: A model that is too small for its pictures.
+#: A model that is too small for its images.
 AQUARIUM = Quality(
     task="detection",
     model="mobilenet",

@@ -1,4 +1,4 @@
-"""Pictures of coloured squares, and a detector with chosen weights that finds them."""
+"""Images of coloured squares, and a detector with chosen weights that finds them."""
 
 import json
 from functools import cache
@@ -16,7 +16,7 @@ LABELS = ("red", "green")
 
 
 def spec_of(model) -> TaskSpec:
-    """Return the `task.json` of a Keras model for such pictures."""
+    """Return the `task.json` of a Keras model for such images."""
     from edgetrain.tasks.compiler.variables import weight_specs
 
     weights = weight_specs(model)
@@ -49,7 +49,7 @@ def files() -> dict[str, bytes]:
 
 
 def picture(number: int) -> tuple[np.ndarray, int, int, int]:
-    """Return a picture with one square, and the square's class, left and top."""
+    """Return an image with one square, and the square's class, left and top."""
     rng = np.random.default_rng(number)
     rgb, (left, top) = rng.integers(0, 30, (SIDE, SIDE, 3), np.uint8), rng.integers(0, SIDE - SQUARE, 2).tolist()
     rgb[top : top + SQUARE, left : left + SQUARE, number % 2] = 255
@@ -57,7 +57,7 @@ def picture(number: int) -> tuple[np.ndarray, int, int, int]:
 
 
 def write_pictures(folder: Path, numbers: range, annotations: Path | None = None) -> Path:
-    """Write pictures into a folder, with a COCO file if one is named."""
+    """Write images into a folder, with a COCO file if one is named."""
     folder.mkdir(parents=True)
     images, boxes = [], []
     for number in numbers:

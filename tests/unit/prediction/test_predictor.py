@@ -127,7 +127,7 @@ def test_unknown_categories_and_columns_are_noted_and_a_file_has_its_lines(pumps
         (b"", "text/csv", "invalid", "the body"),
         (b"PK\x03\x04", "text/csv", "invalid", "workbook"),
         (b"x", "text/csv; charset=rot13", "invalid", "rot13"),
-        (b"x", "image/png", "type", "does not take pictures"),
+        (b"x", "image/png", "type", "does not take images"),
         (b"x", "application/x-www-form-urlencoded", "type", "expected application/json, text/csv"),
         pytest.param([ROW] * 10_001, "", "too_large", "10,001 rows: expected at most 10,000", id="rows"),
         pytest.param(b"1\n" * 10**6, "text/csv", "too_large", "1,000,000 lines", id="lines"),

@@ -40,7 +40,7 @@ def grey(path: Path) -> None:
 
 def test_a_picture_in_which_nothing_is_found_makes_no_test(folder: Path):
     grey(folder / keys.GOLDEN_FILE)
-    with pytest.raises(DataInvalid, match="expected another picture"):
+    with pytest.raises(DataInvalid, match="expected another image"):
         golden_test(folder, keys.GOLDEN_FILE)
 
 

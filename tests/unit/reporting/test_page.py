@@ -26,7 +26,7 @@ HOSTILE = "</td></title><script>alert(1)</script><img src=x onerror=alert(2)>\"'
 
 
 def stands_alone(page: Page, *, pictures: int = 0) -> None:
-    """Check that the page loads nothing, and contains this number of pictures."""
+    """Check that the page loads nothing, and contains this number of images."""
     assert page.broken == []
     shown = [given.pop("href") or "" for tag, given in page.elements if tag == "image"]
     assert len(shown) == pictures

@@ -50,7 +50,7 @@ def test_a_poor_detector_has_a_warning_its_classes_and_its_worst_pictures() -> N
     score(trained, quality=AQUARIUM, pictures=(crowded,))
     text = page_of(trained, shown=1).text
     assert text.index("Warning: this version is a poor detector: it finds 36 %") < text.index("Decision")
-    assert "It fails on its training pictures, too" in text
+    assert "It fails on its training images, too" in text
     assert "puffin 10 0 % 0 - 0 % - fish 90 40 % 103 65 % 50 % 55 % all classes 100 36 % 103 65 % 45 % 55 %" in text
     assert "5 missed, 0 wrong Correct: 5 dog Detected: nothing" in text
     assert "Warning" not in page_of(promoted()).text

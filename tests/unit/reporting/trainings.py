@@ -46,7 +46,7 @@ HISTORY = tuple(
 
 
 def pictures(count: int = 4) -> np.ndarray:
-    """Return pictures with a gradient to the right, and a square in a different position in each."""
+    """Return images with a gradient to the right, and a square in a different position in each."""
     x = np.zeros((count, 96, 96, 3), np.uint8)
     x[..., 0] = np.arange(96, dtype=np.uint8)[None, None, :] * 2
     x[..., 2] = 90
@@ -149,7 +149,7 @@ def promoted() -> Trained:
     weights = TensorSpec(name="w", shape=(10, 10))
     spec = TaskSpec(
         task=TASK,
-        title="Things in pictures",
+        title="Things in images",
         model="centrenet",
         program_batch=1,
         x=TensorSpec(name="x", shape=(96, 96, 3)),

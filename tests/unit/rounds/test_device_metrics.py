@@ -199,7 +199,7 @@ def test_a_detectors_thresholds_and_constant_box_come_from_the_tallies_of_its_la
     assert last.findings == tallies.findings_at(program.spec, pooled, last.min_score, constant_box=True)
     verdict = verdict_on(version)
     assert (verdict.quality.min_score, verdict.quality.test.right) == (last.min_score, last.findings.right)
-    assert "200 test pictures of devices; the threshold was chosen on the same pictures" in verdict.summary
+    assert "200 test images of devices; the threshold was chosen on the same images" in verdict.summary
     assert "they stay on devices" in verdict.training
     assert version.metrics["constant_ap50"] < version.metrics["ap50"]
 

@@ -23,7 +23,7 @@ TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)
 
 
 def as_detector(world: Federation, run: RunRecord) -> None:
-    """Give the toy task the pictures of a detector whose answers are its input."""
+    """Give the toy task the images of a detector whose answers are its input."""
     _, x, y = detections()
 
     def put(key: str, rows: slice) -> FileEntry:
@@ -61,7 +61,7 @@ def test_a_run_measures_test_and_training_pictures_and_names_the_worst_validatio
         assert picture.truths[0][2:] == pytest.approx(y[VALIDATION][picture.row, 0, 1:5], abs=1e-4)
     page = report(read_facts(federation.stores, RUN))
     assert verdict_on(manifest).summary in page.replace("\u00a0", " ")
-    assert "A stored report has no pictures" in page
+    assert "A stored report has no images" in page
 
 
 PRIVATE = {"privacy": {"noise_multiplier": 1.0}, "clients_per_round": 10}

@@ -214,7 +214,7 @@ def test_thresholds_from_a_tally_are_as_good_as_the_exact_ones_where_the_best_f1
     counts = counts_of(detections_in(program.spec, x), y, program.spec.labels)
 
     def judged(least, doubt):
-        """Return the F1 score, and the doubtful detections for each picture."""
+        """Return the F1 score, and the doubtful detections for each image."""
         shown, found = counts.scores >= least, counts.right + counts.wrong
         doubtful = (counts.scores >= lowest_doubtful(least, doubt)) & (counts.scores < doubt)
         return 2 * counts.right[shown].sum() / (found[shown].sum() + counts.objects), found[doubtful].sum() / len(x)

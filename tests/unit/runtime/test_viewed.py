@@ -37,7 +37,7 @@ def built():
 
 
 def trained(built, engine=None, seed=0, **settings):
-    """Train on five pictures for four epochs."""
+    """Train on five images for four epochs."""
     x, y = np.zeros((5, 32, 32, 3), np.uint8), np.full((5, 16, 6), -1, np.float32)
     x[:, 8:20, 12:24], y[:, 0] = 200, (0, 12 / 32, 8 / 32, 24 / 32, 20 / 32, 0)
     program = TrainingProgram(built.files[keys.PROGRAM_FILE], built.spec, engine)

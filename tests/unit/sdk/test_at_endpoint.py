@@ -99,7 +99,7 @@ def test_pictures_as_files_and_bytes(pumps: Served, tmp_path: Path) -> None:
     (tmp_path / "one.png").write_bytes(png())
     assert served.check(tmp_path / "one.png").files == (str(tmp_path / "one.png"),)
     assert len(served.check([jpeg(), png()] * 10).classes) == 20
-    with pytest.raises(InputInvalid, match="does not take pictures"):
+    with pytest.raises(InputInvalid, match="does not take images"):
         pumps.predict(png())
 
 

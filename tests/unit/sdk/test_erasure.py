@@ -1,4 +1,4 @@
-"""Erase a client's examples: from every data set, with its rows in common files and its pictures, however often it is interrupted."""
+"""Erase a client's examples: from every data set, with its rows in common files and its images, however often it is interrupted."""
 
 import copy
 import json
@@ -141,7 +141,7 @@ def test_importing_the_same_data_again_restores_the_client(federation, folder, i
 
 
 class Distinct(Photographs):
-    """Each picture has another size, and the box of each client another place."""
+    """Each image has another size, and the box of each client another place."""
 
     def __iter__(self):
         for picture in super().__iter__():

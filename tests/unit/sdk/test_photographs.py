@@ -1,4 +1,4 @@
-"""Import photographs for the task `detection`: its model, its room for objects, validation pictures, and the request of a training."""
+"""Import photographs for the task `detection`: its model, its room for objects, validation images, and the request of a training."""
 
 import json
 from dataclasses import replace
@@ -28,7 +28,7 @@ TASK = get_task("detection")
 
 
 class Photographs(PictureCollection):
-    """Clients with `each` training pictures and a test picture. Their first picture has `most_objects` boxes."""
+    """Clients with `each` training images and a test image. Their first image has `most_objects` boxes."""
 
     kind, labels = "coco", ("cell",)
 
@@ -58,7 +58,7 @@ def federation(monkeypatch):
 
 
 class Varied(Photographs):
-    """Pictures of many colours."""
+    """Images of many colours."""
 
     def __init__(self, labels=("cell",), **settings):
         super().__init__(**settings)

@@ -122,7 +122,7 @@ def test_the_same_import_again_finds_its_task_and_other_bounds_are_refused(peopl
 
 
 def test_named_classes_make_a_detector_independent_of_the_annotations(tmp_path):
-    """The second data set has another class, and a picture with more objects."""
+    """The second data set has another class, and an image with more objects."""
     tasks = []
     for names in (["cat"], ["cat", *["unicorn"] * 3, *["cat"] * 70]):
         folder = tmp_path / str(len(names))

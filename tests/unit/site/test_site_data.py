@@ -158,7 +158,7 @@ def test_folders_of_classes(tmp_path, monkeypatch, splits):
 
 
 def boxes(folder, form, clients):
-    """Write twenty pictures with a box for each client, in a folder of its name."""
+    """Write twenty images with a box for each client, in a folder of its name."""
     files, images, things = {}, [], []
     for at, name in enumerate(f"{client}/{number}" for client in clients for number in range(20)):
         picture(folder / f"{name}.png", at)

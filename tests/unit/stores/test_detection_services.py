@@ -1,4 +1,4 @@
-"""SageMaker's endpoints and the bucket of pictures through boto3: requests, and the conversion of errors."""
+"""SageMaker's endpoints and the bucket of images through boto3: requests, and the conversion of errors."""
 
 import io
 import json
@@ -234,7 +234,7 @@ def test_a_self_test_passes_fails_or_has_to_wait(runtime: Any) -> None:
             endpoints.test("pumps", 4)
 
 
-# --- pictures
+# --- images
 
 
 @pytest.mark.parametrize(("name", "metadata"), [("x.jpg", {"Metadata": {"name": "x.jpg"}}), ("", {})])

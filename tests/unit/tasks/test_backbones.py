@@ -16,7 +16,7 @@ HEIGHT = 14
 
 @pytest.fixture(scope="module")
 def handwriting():
-    """Return handwritten digits in the size of letters in a picture: paper is 1.0, ink is 0.0."""
+    """Return handwritten digits in the size of letters in an image: paper is 1.0, ink is 0.0."""
     data = get_task("digits").load()
     x, edge = np.ones((300, SIDE, SIDE, 1), np.float32), (SIDE - HEIGHT) // 2
     for picture, digit in zip(x, data.x, strict=False):

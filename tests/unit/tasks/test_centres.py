@@ -25,7 +25,7 @@ PICTURES = {
     "one": [(1, 0.1, 0.2, 0.5, 0.7, 0)],
     "none": [],
     "a centre between cells": [(0, 0.25, 0.25, 0.75, 0.75, 0)],
-    "a whole picture, and a point": [(2, 0, 0, 1, 1, 0), (0, 0.9, 0.9, 0.9001, 0.9001, 0)],
+    "a whole image, and a point": [(2, 0, 0, 1, 1, 0), (0, 0.9, 0.9, 0.9001, 0.9001, 0)],
     "two in one cell": [(0, 0.0, 0.0, 0.4, 0.4, 0), (1, 0.05, 0.05, 0.3, 0.3, 0)],
     "neighbours of a class": [(1, 0.0, 0.0, 0.45, 0.5, 0), (1, 0.5, 0.0, 1.0, 0.5, 0)],
     "a crowd": [(0, 0.1, 0.1, 0.3, 0.3, 0), (1, 0.5, 0.0, 1.0, 0.6, 1)],
@@ -39,7 +39,7 @@ def objects_of(*names: str) -> np.ndarray:
 
 
 def plain_targets(rows, cells=CELLS, least_spread=0):
-    """Return heat map, boxes by cell, and cells in a crowd for one picture, with explicit loops."""
+    """Return heat map, boxes by cell, and cells in a crowd for one image, with explicit loops."""
     heat, boxes, crowded = np.zeros((cells, cells, CLASSES)), {}, np.zeros((cells, cells))
     y, x = np.mgrid[:cells, :cells]
     for label, xmin, ymin, xmax, ymax, crowd in np.asarray(rows, np.float64):
@@ -61,7 +61,7 @@ def plain_targets(rows, cells=CELLS, least_spread=0):
 
 
 def plain_loss(answer, rows):
-    """Return the loss for one picture's output [cells, cells, classes + 4]."""
+    """Return the loss for one image's output [cells, cells, classes + 4]."""
     heat, boxes, crowded = plain_targets(rows)
     p = tf.sigmoid(answer[..., :CLASSES])
     at_peak = -((1 - p) ** 2) * tf.math.log(p)

@@ -48,7 +48,7 @@ def test_the_backbone_computes_what_the_pretrained_detector_computes():
 
 @pytest.fixture(scope="module")
 def federated(tmp_path_factory):
-    """Return the folder and the result of a short run with the default settings: three cameras with twelve pictures each."""
+    """Return the folder and the result of a short run with the default settings: three cameras with twelve images each."""
     folder, task = tmp_path_factory.mktemp("coins"), get_task("detection")
     source = DataOptions(yolo=write_set(folder / "set"), clients=3).data(task, 0)
     return folder / "run", edgetrain.simulate(
@@ -74,7 +74,7 @@ def test_a_run_says_how_good_its_detector_is_and_shows_its_worst_pictures(federa
         True,
     )
     assert result.verdict.summary in result.report.replace("\u00a0", " ")
-    assert 'aria-label="Validation picture ' in result.report
+    assert 'aria-label="Validation image ' in result.report
 
 
 def test_a_run_has_the_tasks_defaults_and_small_updates_that_verify(federated):

@@ -20,7 +20,7 @@ FINE = 16
 
 
 def plain_boxes(rows, cells):
-    """Return the boxes and their weights [cells, cells, 4] for one picture, with explicit loops."""
+    """Return the boxes and their weights [cells, cells, 4] for one image, with explicit loops."""
     boxes, weights, highest = np.zeros((cells, cells, 4)), np.zeros((cells, cells, 4)), np.full((cells, cells), 0.02)
     for label, xmin, ymin, xmax, ymax, crowd in np.asarray(rows, np.float64):
         if label < 0 or crowd:
@@ -37,7 +37,7 @@ def plain_boxes(rows, cells):
 
 
 def plain_loss(answer, rows):
-    """Return the loss for one picture's output [cells, cells, classes + 4]."""
+    """Return the loss for one image's output [cells, cells, classes + 4]."""
     heat, _, crowded = plain_targets(rows, len(answer), regions.LEAST_SPREAD)
     boxes, weights = plain_boxes(rows, len(answer))
     p = tf.sigmoid(answer[..., :CLASSES])
@@ -47,7 +47,7 @@ def plain_loss(answer, rows):
 
 
 def plain_soft_loss(answer, rows):
-    """Return `soft_regions` for one picture's output."""
+    """Return `soft_regions` for one image's output."""
     cells = len(answer)
     heat, _, crowded = plain_targets(rows, cells, regions.LEAST_SPREAD)
     boxes, box_weights = plain_boxes(rows, cells)

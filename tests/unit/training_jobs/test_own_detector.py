@@ -1,4 +1,4 @@
-"""A detector in a user's file, whose first layer is frozen, as a training job gets it: in an archive, with pictures in channels."""
+"""A detector in a user's file, whose first layer is frozen, as a training job gets it: in an archive, with images in channels."""
 
 import sys
 

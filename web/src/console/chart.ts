@@ -19,7 +19,7 @@ export const MOST_LINES = 8;
 /** A line with more points has no dot on each. */
 const MOST_DOTS = 30;
 
-/** Draw lines. The picture is hidden from screen readers: a table or a text near it has to say the same. */
+/** Draw lines. The image is hidden from screen readers: a table or a text near it has to say the same. */
 export function chart(title: string, isShare: boolean, lines: readonly Line[], step = "round"): HTMLElement {
   const all = lines.flat();
   const marks = valueMarks(

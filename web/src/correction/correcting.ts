@@ -1,4 +1,4 @@
-/** Lets users correct the detections in their picture, and sends the correction. */
+/** Lets users correct the detections in their image, and sends the correction. */
 
 import type { Api } from "../api";
 import { failureOf } from "../failures";
@@ -9,10 +9,10 @@ import { base64Of } from "../picture";
 import { Editor } from "./editor";
 import type { LabelledBox } from "./geometry";
 
-/** A picture with its detections, and the task, version and labels of the model that detected them. */
+/** An image with its detections, and the task, version and labels of the model that detected them. */
 export interface Subject {
   readonly blob: Blob;
-  /** Id under which the service stores the picture for a day; null if it does not store it. */
+  /** Id under which the service stores the image for a day; null if it does not store it. */
   readonly pictureId: string | null;
   readonly task: string;
   readonly version: string;

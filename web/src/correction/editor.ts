@@ -1,4 +1,4 @@
-/** Lets users correct boxes on the picture and in a list next to it. Both always show the same boxes. */
+/** Lets users correct boxes on the image and in a list next to it. Both always show the same boxes. */
 
 import type { Box } from "../detection/boxes";
 import { MAX_OBJECTS } from "../limits";
@@ -21,12 +21,12 @@ export class Editor {
   #labels: readonly string[] = [];
   #chosen = -1;
 
-  /** `overlay` covers the picture, `panel` is next to it. */
+  /** `overlay` covers the image, `panel` is next to it. */
   constructor(overlay: HTMLElement, panel: HTMLElement) {
     const hint = document.createElement("p");
     hint.className = "hint";
     hint.textContent = HINT;
-    this.#nothing.textContent = "No boxes: the picture has no objects that the model knows.";
+    this.#nothing.textContent = "No boxes: the image has no objects that the model knows.";
     panel.append(hint, this.#nothing);
     const edits = {
       choose: (index: number) => this.#choose(index),

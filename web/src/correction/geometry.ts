@@ -1,8 +1,8 @@
-/** Computes how boxes move under a pointer. Coordinates are fractions (0 to 1) of the picture, and boxes stay inside it. */
+/** Computes how boxes move under a pointer. Coordinates are fractions (0 to 1) of the image, and boxes stay inside it. */
 
 import type { Box } from "../detection/boxes";
 
-/** An object in a picture, marked by a person; `label` is an index into the labels. */
+/** An object in an image, marked by a person; `label` is an index into the labels. */
 export interface LabelledBox extends Box {
   readonly label: number;
 }

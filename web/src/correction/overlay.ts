@@ -1,4 +1,4 @@
-/** The boxes on the picture. Users move, resize and draw them with a pointer, or change the focused one with arrow keys. */
+/** The boxes on the image. Users move, resize and draw them with a pointer, or change the focused one with arrow keys. */
 
 import type { Box } from "../detection/boxes";
 import { colourOf } from "../page/stage";
@@ -16,7 +16,7 @@ export interface Edits {
 
 /** Distance from an edge, in pixels, at which a pointer moves it. A finger is less precise than a mouse. */
 const REACH = { mouse: 10, other: 22 };
-/** Distance that an arrow key moves a box, as a fraction of the picture. */
+/** Distance that an arrow key moves a box, as a fraction of the image. */
 const STEP = 0.01;
 const ARROWS: Readonly<Record<string, Point>> = {
   ArrowLeft: { x: -STEP, y: 0 },

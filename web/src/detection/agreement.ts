@@ -1,4 +1,4 @@
-/** Compares the detections of two detectors in one picture. */
+/** Compares the detections of two detectors in one image. */
 
 import { type Detection, overlap } from "./boxes";
 

@@ -1,4 +1,4 @@
-/** Boxes, with coordinates as fractions (0 to 1) of the upright picture's width and height, and their overlap. */
+/** Boxes, with coordinates as fractions (0 to 1) of the upright image's width and height, and their overlap. */
 
 export interface Box {
   readonly xmin: number;

@@ -59,7 +59,7 @@ export function bestClass(logits: Float32Array, background: boolean): { label: n
   return { label, score: 0.5 * (1 + Math.tanh(0.5 * best)) };
 }
 
-/** Return the box that `encoding` describes relative to `anchor`, clipped to the picture. Both have y before x. */
+/** Return the box that `encoding` describes relative to `anchor`, clipped to the image. Both have y before x. */
 export function decodeBox(encoding: Float32Array, anchor: Float64Array, decoder: SsdDecoder): Box {
   const [moveY = 0, moveX = 0, growHeight = 0, growWidth = 0] = encoding;
   const [anchorY = 0, anchorX = 0, anchorHeight = 0, anchorWidth = 0] = anchor;

@@ -1,4 +1,4 @@
-/** Resizes a picture to a detector's input, bit for bit like `resize` in `edgetrain/detection/pictures.py` (Pillow's
+/** Resizes an image to a detector's input, bit for bit like `resize` in `edgetrain/detection/pictures.py` (Pillow's
  * BILINEAR).
  */
 
@@ -19,7 +19,7 @@ interface Window {
   readonly weights: Int32Array;
 }
 
-/** Resize a picture, first horizontally, then vertically, to three channels. A dimension that already fits is not resized. */
+/** Resize an image, first horizontally, then vertically, to three channels. A dimension that already fits is not resized. */
 export function resize(picture: Pixels, height: number, width: number): Pixels {
   const narrow = picture.width === width && picture.channels === 3 ? picture : alongX(picture, width);
   return narrow.height === height ? narrow : alongY(narrow, height);
@@ -81,7 +81,7 @@ function windowsOf(size: number, out: number): Window[] {
   return Array.from({ length: out }, (_, index) => windowAt((index + 0.5) * scale, reach, size));
 }
 
-/** Return the weights of a triangle filter with half-width `reach` around `centre`, cut off at the picture's edges. */
+/** Return the weights of a triangle filter with half-width `reach` around `centre`, cut off at the image's edges. */
 function windowAt(centre: number, reach: number, size: number): Window {
   const first = Math.max(Math.trunc(centre - reach + 0.5), 0);
   const last = Math.min(Math.trunc(centre + reach + 0.5), size);

@@ -63,7 +63,7 @@ export class Device<Spec extends ModelSpec> {
     return reply.result;
   }
 
-  /** Return the logits for a picture, or for each of some examples. */
+  /** Return the logits for an image, or for each of some examples. */
   async logits(input: Blob | Float32Array): Promise<readonly Float32Array[]> {
     const reply = await this.#send({ do: "run", input });
     if (reply.kind !== "ran") {

@@ -58,7 +58,7 @@ export class Runner {
     };
   }
 
-  /** Return the logits for a picture, or for each of some examples. */
+  /** Return the logits for an image, or for each of some examples. */
   async logits(input: Blob | Float32Array): Promise<Float32Array[]> {
     const x = input instanceof Blob ? exampleOf(await pixelsOf(input), this.#shape) : input;
     const output = this.#outputs.includes(LOGITS) ? LOGITS : (this.#outputs[0] ?? LOGITS);
@@ -107,21 +107,21 @@ function scaled({ values: pixels }: Pixels, { input: { scale, offset } }: Detect
   return values;
 }
 
-/** Stretch a picture to a classifier's example, with pixels from 0 to 255. Grey is the mean of the three colours. */
+/** Stretch an image to a classifier's example, with pixels from 0 to 255. Grey is the mean of the three colours. */
 function exampleOf(picture: Pixels, [height = 1, width = 1, colours]: readonly number[]): Float32Array {
   const { values } = resize(picture, height, width);
   const grey = (at: number) => values.subarray(3 * at, 3 * at + 3).reduce((sum, level) => sum + level, 0) / 3;
   return colours === 3 ? Float32Array.from(values) : new Float32Array(height * width).map((_, at) => grey(at));
 }
 
-/** Decode the picture, which is the one that the service receives. */
+/** Decode the image, which is the one that the service receives. */
 async function pixelsOf(picture: Blob): Promise<Pixels> {
   const bitmap = await createImageBitmap(picture);
   try {
     const canvas = new OffscreenCanvas(bitmap.width, bitmap.height);
     const context = canvas.getContext("2d", { willReadFrequently: true });
     if (context === null) {
-      throw new Error("no canvas for the picture");
+      throw new Error("no canvas for the image");
     }
     context.drawImage(bitmap, 0, 0);
     const { data, width, height } = context.getImageData(0, 0, bitmap.width, bitmap.height);

@@ -1,14 +1,14 @@
-/** Converts strokes on the pad to a small grey picture, as in LEAF's FEMNIST, with one byte per pixel. */
+/** Converts strokes on the pad to a small grey image, as in LEAF's FEMNIST, with one byte per pixel. */
 
-/** Height and width of a picture, in pixels. */
+/** Height and width of an image, in pixels. */
 export const SIDE = 28;
 export const PAPER = 255;
 /** LEAF's order of the classes (`edgetrain/tasks/builtin/femnist.py`; a test compares them). */
 export const LETTERS: readonly string[] = [..."0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"];
 
-/** The pad's width in pixels of the picture: capitals that fill three quarters of the pad become 10 pixels high, as in LEAF. */
+/** The pad's width in pixels of the image: capitals that fill three quarters of the pad become 10 pixels high, as in LEAF. */
 const PAD = 14;
-/** Half of a stroke's width, in pixels of the picture. */
+/** Half of a stroke's width, in pixels of the image. */
 const PEN = 0.8;
 /** A pixel is black if at least this fraction of it is covered with ink, as in LEAF. */
 const BLACK = 0.75;
@@ -34,7 +34,7 @@ export interface Drawing {
   readonly pixels: Uint8Array;
 }
 
-/** Draw strokes as a picture. The drawing is centred, as in LEAF, wherever it is on the pad. */
+/** Draw strokes as an image. The drawing is centred, as in LEAF, wherever it is on the pad. */
 export function pictureOf(lines: readonly Line[]): Uint8Array {
   const middle = middleOf(lines.flat());
   const moved = (point: Point): Point => ({

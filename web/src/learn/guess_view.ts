@@ -9,7 +9,7 @@ import { guessWords } from "./words";
 /** Number of classes that are listed. */
 const LISTED = 3;
 
-/** What the guess is about: the pad's picture, or the last saved drawing if the pad is empty. */
+/** What the guess is about: the pad's image, or the last saved drawing if the pad is empty. */
 export interface Subject {
   readonly pixels: Uint8Array;
   readonly saved: boolean;

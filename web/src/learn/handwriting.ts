@@ -4,13 +4,13 @@ import { fields, list, number, text } from "../checks";
 import { Failure } from "../failures";
 import { type Drawing, PAPER, SIDE } from "./drawing";
 
-/** A task whose examples are square grey pictures of single characters. */
+/** A task whose examples are square grey images of single characters. */
 export interface Handwriting {
   readonly task: string;
   readonly title: string;
   /** In the order of the classes. */
   readonly labels: readonly string[];
-  /** Height and width of a picture, in pixels. */
+  /** Height and width of an image, in pixels. */
   readonly side: number;
   /** The values of paper and ink in its examples. */
   readonly paper: number;
@@ -81,7 +81,7 @@ export function examplesOf(drawings: readonly Drawing[], task: Handwriting): Exa
   return { x, y: Float32Array.from(drawings, ({ letter }) => task.labels.indexOf(letter)) };
 }
 
-/** Scale a drawing so that the letter fills a picture of another size, as in `edgetrain/tasks/builtin/digits.py`. */
+/** Scale a drawing so that the letter fills an image of another size, as in `edgetrain/tasks/builtin/digits.py`. */
 function fillPicture(pixels: Uint8Array, side: number): Float64Array {
   const inked = [...pixels.keys()].filter((index) => (pixels[index] as number) < 0.8 * PAPER);
   const [top, height] = extent(inked.map((index) => Math.floor(index / SIDE)));
@@ -92,7 +92,7 @@ function fillPicture(pixels: Uint8Array, side: number): Float64Array {
   const levels = new Float64Array(side * side);
   for (const [row, high] of rows.entries()) {
     for (const [column, wide] of columns.entries()) {
-      let missing = 0; // difference from white; everything outside of the picture is white
+      let missing = 0; // difference from white; everything outside of the image is white
       for (const [y, share] of high) {
         for (const [x, part] of wide) {
           missing += share * part * (PAPER - (pixels[y * SIDE + x] as number));

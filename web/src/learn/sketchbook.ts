@@ -56,7 +56,7 @@ export class Sketchbook {
     return this.#drawings;
   }
 
-  /** The picture on the pad, or else the newest drawing that was saved or trained on during this visit. */
+  /** The image on the pad, or else the newest drawing that was saved or trained on during this visit. */
   get subject(): Subject | null {
     if (this.#pad.lines.length > 0) {
       return { pixels: pictureOf(this.#pad.lines), saved: false };

@@ -1,4 +1,4 @@
-/** The controls below the picture: camera, file and detector. */
+/** The controls below the image: camera, file and detector. */
 
 import type { CameraChoice } from "../camera";
 import type { Detector } from "../detectors";
@@ -70,7 +70,7 @@ export class Controls {
     this.#detectorsRow.hidden = choice.length < 2;
   }
 
-  /** A remark about the picture, or null. */
+  /** A remark about the image, or null. */
   set hint(text: string | null) {
     this.#hint.hidden = text === null;
     this.#hint.textContent = text;

@@ -1,4 +1,4 @@
-/** Places the names of boxes inside the picture, without overlaps if there is room. */
+/** Places the names of boxes inside the image, without overlaps if there is room. */
 
 import type { Box } from "../detection/boxes";
 import type { Size } from "../picture";

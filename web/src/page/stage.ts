@@ -1,4 +1,4 @@
-/** The stage: empty, the camera's live picture, or a picture with boxes. */
+/** The stage: empty, the camera's live image, or an image with boxes. */
 
 import type { Detection } from "../detection/boxes";
 import type { Picture } from "../picture";
@@ -54,12 +54,12 @@ export class Stage {
     this.#shape(this.video.videoWidth, this.video.videoHeight);
   }
 
-  /** Show a picture. Resolves when it is visible. */
+  /** Show an image. Resolves when it is visible. */
   async showPicture(picture: Picture): Promise<void> {
     const earlier = this.#address;
     this.#address = URL.createObjectURL(picture.blob);
     this.#image.src = this.#address;
-    this.#image.alt = `Your picture: ${picture.name}`;
+    this.#image.alt = `Your image: ${picture.name}`;
     await this.#image.decode();
     if (earlier !== null) {
       URL.revokeObjectURL(earlier);
@@ -76,7 +76,7 @@ export class Stage {
     }
   }
 
-  /** Draw boxes over the picture; the best one comes first. Boxes scale with the picture, only their names have to be moved. */
+  /** Draw boxes over the image; the best one comes first. Boxes scale with the image, only their names have to be moved. */
   draw(shown: readonly Detection[], labels: readonly string[]): void {
     this.#shown = shown;
     const boxes = shown.map((detection) => {

@@ -23,10 +23,10 @@ export function duration(milliseconds: number): string {
   return milliseconds < 1000 ? `${Math.round(milliseconds)} ms` : `${(milliseconds / 1000).toFixed(1)} s`;
 }
 
-/** Describe the position of a box in words: "top left", "in the middle", "fills the picture". */
+/** Describe the position of a box in words: "top left", "in the middle", "fills the image". */
 export function whereabouts({ xmin, ymin, xmax, ymax }: Box): string {
   if ((xmax - xmin) * (ymax - ymin) > 0.7) {
-    return "fills the picture";
+    return "fills the image";
   }
   const across = third((xmin + xmax) / 2, ["left", "", "right"]);
   const down = third((ymin + ymax) / 2, ["top", "", "bottom"]);
@@ -80,7 +80,7 @@ export function pendingWords({ source, sent, boxes }: PendingCorrection): string
 export function scaledHint({ width, height, scaledFrom }: Picture): string | null {
   return scaledFrom === null
     ? null
-    : `The picture was too large for the service and was scaled in the browser, from ${scaledFrom.width} x ${scaledFrom.height} to ${width} x ${height} pixels.`;
+    : `The image was too large for the service and was scaled in the browser, from ${scaledFrom.width} x ${scaledFrom.height} to ${width} x ${height} pixels.`;
 }
 
 /** Name the version that runs on this device, and the reason if it is not the latest. */

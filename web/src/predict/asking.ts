@@ -3,7 +3,7 @@
 import type { Answer } from "../prediction/answers";
 import type { Table } from "../tables/table";
 
-/** Rows, a picture, or examples one after the other. */
+/** Rows, an image, or examples one after the other. */
 export type Input = Table | Blob | Float32Array;
 
 export interface Outcome {

@@ -1,4 +1,4 @@
-/** The input of a model for pictures: the camera or a file, and the stage that shows it. */
+/** The input of a model for images: the camera or a file, and the stage that shows it. */
 
 import { Camera } from "../camera";
 import { card } from "../console/parts";
@@ -12,27 +12,27 @@ import { chooser, type Give } from "./inputs";
 
 const PURPOSE: Purpose = { side: DETECTION_SIDE, bytes: PREDICTION_BYTES, exact: true };
 
-/** `cleared` is called when the picture is no longer shown. */
+/** `cleared` is called when the image is no longer shown. */
 export function pictureInput(screen: Screen, give: Give, cleared: () => void): { element: HTMLElement; stage: Stage } {
   const frame = make(
     "div",
     { className: "frame" },
-    make("p", { className: "empty" }, "Use the camera, choose a picture, or drop one here."),
+    make("p", { className: "empty" }, "Use the camera, choose an image, or drop one here."),
     make("video", { playsInline: true, muted: true, ariaLabel: "What the camera sees" }),
     make("img", { alt: "" }),
     make("div", { className: "boxes", ariaHidden: "true" }),
   );
   const ofFile = (file: File) => use(() => pictureOfFile(file, PURPOSE));
   const stage = new Stage(frame, ofFile);
-  const [choose, problem] = chooser("Choose a picture", "image/*", ofFile);
+  const [choose, problem] = chooser("Choose an image", "image/*", ofFile);
   const camera = new Camera(stage.video, () => close(new Failure("camera-lost")));
   const shoot = make("button", { type: "button", className: "primary" });
   const stop = make("button", { type: "button" }, "Stop the camera");
-  /** Incremented for each picture, so that an earlier one that takes longer to read is not shown. */
+  /** Incremented for each image, so that an earlier one that takes longer to read is not shown. */
   let turn = 0;
 
   function showButtons(): void {
-    shoot.textContent = camera.running ? "Take the picture" : "Use the camera";
+    shoot.textContent = camera.running ? "Take the image" : "Use the camera";
     stop.hidden = !camera.running;
     choose.hidden = camera.running;
   }

@@ -89,7 +89,7 @@ def _is_same(truth: Sequence[float], row: Sequence[float]) -> bool:
 
 
 def sheet(pictures: Sequence[Sight], found: Sequence[Found], labels: Sequence[str], out: Path) -> None:
-    """Write one image with a row of pictures and their boxes for each of `found`."""
+    """Write one image with a row of images and their boxes for each of `found`."""
     from PIL import Image
 
     rows = []

@@ -1,4 +1,4 @@
-/* A picture's targets from its objects, and the loss for them. */
+/* An image's targets from its objects, and the loss for them. */
 #include "detection.h"
 #include <math.h>
 #include <string.h>
@@ -14,7 +14,7 @@ static const float SOFT_REGION_WEIGHT = 3, FULL_CELLS = 4;
 
 typedef struct { float label, xmin, ymin, xmax, ymax, crowd; } Object;
 
-/* An object along one axis: in cells its middle, the cell of that, and its ends; its extent as a fraction of the picture. */
+/* An object along one axis: in cells its middle, the cell of that, and its ends; its extent as a fraction of the image. */
 typedef struct { float middle, cell, low, high, extent, bump_sum; const float *bumps; } Extent;
 
 /* `targets` and `weights` have the output's shape: a class's bump and whether it counts, or a box's number and its error's weight.

@@ -106,7 +106,7 @@ def _trainings_of(federation: Federation, task: str) -> Iterator[TrainingRecord]
 
 
 def _delete_reports(federation: Federation, trainings: Collection[str]) -> int:
-    """Delete the stored reports of these trainings, which show test pictures. Returns their number."""
+    """Delete the stored reports of these trainings, which show test images. Returns their number."""
     reports = (keys.training_file(training_id, keys.TRAINING_REPORT_FILE) for training_id in trainings)
     versions = [version for key in reports for version in federation.runs.versions(key)]
     federation.runs.delete(versions)

@@ -46,7 +46,7 @@ def retire_datasets(federation: Federation, indexes: Sequence[DataIndex], client
 
 
 def delete_examples(data: ObjectStore, task: str, client: str) -> int:
-    """Delete the client's objects, and the common files and pictures that only retired data sets have. Returns the number of objects."""
+    """Delete the client's objects, and the common files and images that only retired data sets have. Returns the number of objects."""
     indexes, stored = read_indexes(data, task), list(data.versions(keys.datasets_prefix(task)))
     used = {key for index in indexes if not index.erased for key in _common_keys(index)}
     unused = {version.key for version in stored if keys.COMMON_DATA.fullmatch(version.key)} - used
@@ -54,7 +54,7 @@ def delete_examples(data: ObjectStore, task: str, client: str) -> int:
     if pictures:
         pictures -= _pictures_in(data, task, used)
     own = {version.key for version in stored if _owner_of(version.key) == client}
-    for doomed in (pictures, unused, own):  # pictures first, because only COCO files name them
+    for doomed in (pictures, unused, own):  # images first, because only COCO files name them
         data.delete([version for version in stored if version.key in doomed])
     replaced = {keys.dataset_index(task, index.dataset_id) for index in indexes if index.erased}
     data.delete([version for version in stored if version.key in replaced and not version.is_latest])
@@ -72,6 +72,6 @@ def _common_keys(index: DataIndex) -> Iterator[str]:
 
 
 def _pictures_in(data: ObjectStore, task: str, files: Iterable[str]) -> set[str]:
-    """Return the keys of the pictures that the COCO files among these name."""
+    """Return the keys of the images that the COCO files among these name."""
     documents = (json.loads(data.get(key)) for key in files if key.endswith(".json") and data.find(key) is not None)
     return {keys.pictures_prefix(task) + image["file_name"] for coco in documents for image in coco["images"]}

@@ -25,7 +25,7 @@ Coco = dict[str, Any]
 
 
 def has_client(data: ObjectStore, index: DataIndex, client: str) -> bool:
-    """Return whether a data set has examples of the client, who may have only validation pictures."""
+    """Return whether a data set has examples of the client, who may have only validation images."""
     if any(member.client == client for member in (*index.clients, *index.client_tests)):
         return True
     return not index.erased and client in _owners(_coco(data, index, VALIDATION))
@@ -84,7 +84,7 @@ def _other_test_rows(data: ObjectStore, index: DataIndex, client: str, test: Ten
 
 
 def _other_validation_rows(data: ObjectStore, index: DataIndex, client: str) -> npt.NDArray[np.bool_]:
-    """Return which rows of the validation sample are not the client's. The sample is drawn again, with owners in place of pictures."""
+    """Return which rows of the validation sample are not the client's. The sample is drawn again, with owners in place of images."""
     sample = HeldOutSample(index.validation_examples, index.source["seed"])
     for owner, count in _owners(_coco(data, index, VALIDATION)).items():
         is_other = np.full(count, owner != client)
@@ -101,7 +101,7 @@ def _labels_without(data: ObjectStore, index: DataIndex, client: str) -> tuple[i
 
 
 def _pictures_without(federation: Federation, index: DataIndex, client: str, dataset_id: str) -> PictureData:
-    """Store the COCO files and manifests without the client's pictures."""
+    """Store the COCO files and manifests without the client's images."""
     data, bucket, files = federation.data, federation.outputs.data_bucket, {}
     for part in PARTS:
         coco = _coco(data, index, part)
@@ -121,7 +121,7 @@ def _coco(data: ObjectStore, index: DataIndex, part: str) -> Coco:
 
 
 def _owner(image: Mapping[str, Any]) -> str:
-    """Return the client of a picture. Pictures from feedback have none."""
+    """Return the client of an image. Images from feedback have none."""
     return "" if "feedback" in image else str(image["camera"])
 
 

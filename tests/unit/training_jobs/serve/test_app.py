@@ -26,7 +26,7 @@ def picture(width: int, height: int = 1, kind: str = "JPEG") -> bytes:
 
 
 class Widths:
-    """Detects one object in every picture, whose class is the picture's width. Blocks while `gate` is closed."""
+    """Detects one object in every image, whose class is the image's width. Blocks while `gate` is closed."""
 
     def __init__(self, gate: threading.Event) -> None:
         self.gate, self.entered = gate, threading.Event()

@@ -31,7 +31,7 @@ export function showDevices(screen: Screen): Promise<void> {
     lastSeen: (device) => timeAgo(device.seen_at ?? device.enrolled_at),
     stateOf: deviceState,
     changesOf: (device) => changesIn(deviceState(device)),
-    suspension: "It gets no training work and cannot send pictures, but still gets models.",
+    suspension: "It gets no training work and cannot send images, but still gets models.",
     revocation: "The device's key stops working. It keeps the models that it has, and needs a new code to join again.",
     add: ["Enrol a device", () => enrol(screen, devices)],
   }).open();
