@@ -22,7 +22,6 @@ from localcloud.moto_app import MotoApplication
 from localcloud.s3 import S3Api
 from localcloud.wsgi import call
 
-AIM_MS = 0.25
 BUCKET = "runs"
 SERVICE = "lambda.amazonaws.com"
 STATEMENTS = 12
@@ -125,10 +124,10 @@ def main() -> None:
             "ratio": round(costs["guarded"] / costs["free"], 3),
         }
     if options.json:
-        print(json.dumps({"aim_ms": AIM_MS, **report}))
+        print(json.dumps(report))
         return
     for method, cost in report.items():
-        print(f"{method}: {cost['free_ms']} ms without the guard, {cost['guard_ms']} ms more with it (aim {AIM_MS})")
+        print(f"{method}: {cost['free_ms']} ms without the guard, {cost['guard_ms']} ms more with it")
 
 
 if __name__ == "__main__":

@@ -19,8 +19,6 @@ from edgetrain.sdk.runs.documents import RunDocument
 
 TASK: Final = "detection"
 STACKS: Final = ("EdgetrainFederated", "EdgetrainCentral")
-#: Target: the largest acceptable gap in AP50 to central training.
-GAP: Final = 0.05
 
 
 def main() -> None:
@@ -56,7 +54,7 @@ def main() -> None:
     run, training = RunDocument.model_validate_json(federated), TrainingDocument.model_validate_json(central)
     draw(run, training, options.out / "cameras.png")
     there, here = (metrics["ap50"] for metrics in (training.metrics, run.rounds[-1].metrics))
-    print(f"AP50 on held-out scenes: central {there:.3f}, federated {here:.3f}: {there - here:.3f} apart (aim {GAP})")
+    print(f"AP50 on held-out scenes: central {there:.3f}, federated {here:.3f}: {there - here:.3f} apart")
     print(f"AP: central {training.metrics['ap']:.3f}, federated {run.rounds[-1].metrics['ap']:.3f}")
     print(f"all of it is in {options.out}/")
 

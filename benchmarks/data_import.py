@@ -22,7 +22,6 @@ from edgetrain.tasks.registry import get_task
 STACKS: Final = ("EdgetrainFederated",)
 TASK: Final = "femnist"
 MODEL: Final = "small"
-AIM_MB: Final = 500
 #: Runs the command line, then prints the peak resident memory of its process (Linux).
 MEASURED: Final = """
 import re, sys
@@ -52,7 +51,6 @@ def main() -> None:
         "megabytes": round(size / 1e6, 1),
         "first": figures[0],
         "again": figures[1],
-        "aim_mb": AIM_MB,
     }
     if options.json:
         print(json.dumps(report))

@@ -26,7 +26,6 @@ from edgetrain.detection import pictures
 from edgetrain.runtime.detector import Detector
 from edgetrain.tasks.builtin.objects import pretrained_files
 
-AIM_MS = 15.0
 WARM_UP = 10
 
 
@@ -133,7 +132,7 @@ def main() -> None:
     results = measure(chosen.requests, chosen.repeats)
     above = results["api, 1 client"]["p50_ms"] - results["model"]["p50_ms"]
     if chosen.json:
-        print(json.dumps({"results": results, "above_the_model_ms": above, "aim_ms": AIM_MS}))
+        print(json.dumps({"results": results, "above_the_model_ms": above}))
         return
     print(f"Python {platform.python_version()}, {chosen.repeats} turns of {chosen.requests} requests a client")
     for name, result in results.items():
@@ -141,7 +140,7 @@ def main() -> None:
             f"{name:<16} {result['requests_per_second']:6.1f} requests/s   "
             f"p50 {result['p50_ms']:6.1f} ms   p99 {result['p99_ms']:6.1f} ms"
         )
-    print(f"the way through costs {above:.1f} ms above the model (aim <= {AIM_MS:.0f} ms)")
+    print(f"the way through costs {above:.1f} ms above the model")
 
 
 if __name__ == "__main__":

@@ -35,8 +35,6 @@ from training_jobs.hyperparameters import Hyperparameters
 
 TASK = get_task("detection")
 BATCH = 32
-#: Target: the trainer's images a second relative to the plain loop's.
-AIM = 0.9
 
 
 def scenes(count: int) -> Examples:
@@ -115,10 +113,10 @@ def main() -> None:
     rate = chosen.epochs * len(data.x) / statistics.median(mine for mine, _ in pairs)
     seen = looks(chosen.looks)
     if chosen.json:
-        print(json.dumps({"pictures_per_second": rate, "ratio": ratio, "aim": AIM, "look_ms": seen}))
+        print(json.dumps({"pictures_per_second": rate, "ratio": ratio, "look_ms": seen}))
         return
     print(f"Python {platform.python_version()}, {chosen.repeats} turns of {chosen.epochs} epochs, {len(data.x)} images")
-    print(f"training  {rate:.0f} images/s, {ratio:.2f} of the bare loop's (aim >= {AIM})")
+    print(f"training  {rate:.0f} images/s, {ratio:.2f} of the bare loop's")
     print(f"a look    {seen['device']:.1f} ms, only the interpreter {seen['interpreter']:.1f} ms")
 
 

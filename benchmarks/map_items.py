@@ -16,7 +16,6 @@ from typing import Any
 
 from localcloud.stepfunctions import Engine, FunctionResult, MachineRole, StateMachine
 
-AIM_MS = 0.5
 MACHINE = StateMachine(
     arn="arn:aws:states:eu-west-1:123456789012:stateMachine:Items",
     name="Items",
@@ -112,9 +111,9 @@ def main() -> None:
     chosen = parser.parse_args()
     results = {most: [measure(chosen.items, most) for _ in range(chosen.repeats)] for most in (1, 10, 40)}
     if chosen.json:
-        print(json.dumps({"items": chosen.items, "milliseconds_per_item": results, "aim": AIM_MS}))
+        print(json.dumps({"items": chosen.items, "milliseconds_per_item": results}))
         return
-    print(f"Python {platform.python_version()}, {chosen.items} items, aim <= {AIM_MS} ms per item")
+    print(f"Python {platform.python_version()}, {chosen.items} items")
     for most, times in results.items():
         print(
             f"MaxConcurrency {most:>3}: median {statistics.median(times):.3f} ms per item "

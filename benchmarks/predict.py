@@ -20,7 +20,7 @@ import numpy as np
 import pandas as pd
 
 from benchmarks.deployed import deployed_cloud
-from benchmarks.detect import AIM_MS, WARM_UP, Api, play
+from benchmarks.detect import WARM_UP, Api, play
 from benchmarks.tables import markdown
 from benchmarks.trees import Tree
 from edgetrain.cli.demos.photographs import photograph
@@ -99,7 +99,6 @@ def main() -> None:
             api = Api(f"{cloud.api_url}/predictions?task={task}", token, body, media_type)
             results.append((name, *compared(bare, api, tree, chosen.requests, chosen.repeats)))
     print(markdown(HEAD, results))
-    print(f"Aims: at most {AIM_MS:.0f} ms added, and {ROWS:,} rows in under a second.")
 
 
 if __name__ == "__main__":

@@ -36,7 +36,6 @@ DURATION: Final = re.compile(r"\tDuration: ([\d.]+) ms")
 AROUND: Final = ("TrainCohort",)
 #: States after the round's model is complete.
 AFTER: Final = ("EvaluateModel", "MoreRounds?")
-AIM: Final = 0.85
 
 
 def profile(file: Path, rounds: int) -> dict[str, Any]:
@@ -61,7 +60,6 @@ def profile(file: Path, rounds: int) -> dict[str, Any]:
         "between_states": _median(between),
         "client_work": _median(clients),
         "client_share": _median(clients) / whole,
-        "aim": AIM,
     }
 
 
@@ -121,7 +119,7 @@ def show(document: Mapping[str, Any], page: Path | None) -> None:
     )
     table.show(page)
     print(
-        f"client work {1000 * document['client_work']:.0f} ms: {100 * document['client_share']:.1f} % (aim {100 * AIM:.0f} %); "
+        f"client work {1000 * document['client_work']:.0f} ms: {100 * document['client_share']:.1f} %; "
         f"from {FIRST} to {LAST}"
     )
 

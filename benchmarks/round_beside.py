@@ -36,8 +36,6 @@ PROGRAMS: Final[Mapping[str, tuple[str | None, str, tuple[str, ...]]]] = {
 }
 #: The deployed state machine in an embedded cloud, and the same steps without one.
 OURS: Final = ("ours", "simulated")
-#: By network. `ratio` and `peak_mb` are those of the deployed state machine.
-AIMS: Final = {CNN: {"ratio": 0.9, "simulated_ratio": 0.45, "peak_mb": 600.0}, RESNET8: {"simulated_ratio": 0.6}}
 #: Network -> the name of its table's markers.
 TABLES: Final = {CNN: "round_beside", RESNET8: "round_resnet8"}
 
@@ -86,7 +84,6 @@ def show(results: Mapping[str, Mapping[str, Any]], network: str, page: Path | No
             f"{row['loss_round_1']:.4f}",
         )
     table.show(page)
-    print("aims:", ", ".join(f"{name} {aim:g}" for name, aim in AIMS[network].items()))
 
 
 def main() -> None:
@@ -110,7 +107,7 @@ def main() -> None:
     }
     network = network_of(arguments.data)
     if arguments.json:
-        sys.stdout.write(json.dumps({"machine": platform.machine(), "aims": AIMS[network], "results": results}) + "\n")
+        sys.stdout.write(json.dumps({"machine": platform.machine(), "results": results}) + "\n")
     else:
         show(results, network, arguments.write)
 

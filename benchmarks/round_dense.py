@@ -36,7 +36,6 @@ TASK: Final = Path(__file__).parent / "papers" / "tasks" / "two_nn.py"
 CLIENTS, COHORT, BATCH, RATE = 100, 10, 10, 0.1
 LAYERS: Final = ((784, 200), (200, 200), (200, 10))
 PIXEL: Final = np.float32(1 / 255)
-AIM: Final = 0.7
 
 
 @dataclass(frozen=True)
@@ -127,7 +126,7 @@ def measure(rounds: int, passes: int) -> dict[str, Any]:
         }
         for name, done in (("numpy", theirs), ("simulated", ours))
     }
-    return {**medians, "ratio": statistics.median(ratios), "ratios": ratios, "aim": AIM}
+    return {**medians, "ratio": statistics.median(ratios), "ratios": ratios}
 
 
 def main() -> None:
@@ -152,7 +151,7 @@ def main() -> None:
         row = measured[name]
         table.add_row(title, f"{1000 * row['seconds_per_round']:.0f}", f"{ratio:.2f}", f"{row['accuracy']:.3f}")
     table.show(arguments.write)
-    print(f"ratios of the passes: {', '.join(map(str, measured['ratios']))}; aim {AIM}")
+    print(f"ratios of the passes: {', '.join(map(str, measured['ratios']))}")
 
 
 if __name__ == "__main__":

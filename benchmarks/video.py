@@ -34,8 +34,6 @@ TASK: Final = "detection"
 EDGETRAIN: Final = (sys.executable, "-m", "edgetrain.cli")
 CAMERA_FPS: Final = 60
 TURN_SECONDS: Final = 3.0
-#: Target: the device's rate relative to the interpreter's.
-AIM: Final = 0.8
 
 
 def picture(shift: int = 0) -> bytes:
@@ -198,7 +196,7 @@ def measure(folder: Path, frames: int, turns: int) -> dict[str, Any]:
                 with suppress(ProcessLookupError):
                     os.sched_setaffinity(thread.id, {min(os.sched_getaffinity(0))})
             rates["stream, training, one core"] = compare(device, model, turns)
-    return {"rates": rates, "aim": AIM, "megabytes_after_frames": memory, "load": os.getloadavg()[1]}
+    return {"rates": rates, "megabytes_after_frames": memory, "load": os.getloadavg()[1]}
 
 
 def main() -> None:
@@ -217,7 +215,7 @@ def main() -> None:
         return
     for name, figures in results["rates"].items():
         print(f"{name:<27}", ", ".join(f"{figure} {value:.2f}" for figure, value in figures.items()))
-    print(f"aim: a ratio of {AIM}; load of the machine: {results['load']:.1f}")
+    print(f"load of the machine: {results['load']:.1f}")
     for frames, megabytes in results["megabytes_after_frames"].items():
         print(f"after {frames} frames: {megabytes:.1f} MB")
 

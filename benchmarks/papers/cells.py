@@ -21,6 +21,6 @@ def difference(own: float, published: float, digits: int = 1) -> str:
     return f"{round(own, digits) - round(published, digits):+z.{digits}f}"
 
 
-def first_round(accuracy: Sequence[float], aim: float) -> int | None:
+def first_round(accuracy: Sequence[float], target: float) -> int | None:
     """Return the first round, counted from 1, with at least this accuracy."""
-    return next((number for number, value in enumerate(accuracy, 1) if value >= aim), None)
+    return next((number for number, value in enumerate(accuracy, 1) if value >= target), None)

@@ -12,7 +12,7 @@ from benchmarks.papers.trials import TASKS, Store, Trial
 from benchmarks.tables import markdown
 
 Split = Literal["iid", "shards"]
-AIM: Final = 0.97
+TARGET: Final = 0.97
 RATE: Final = 0.1
 #: Split -> its title, the published number of rounds, and the rounds of a run here.
 SPLITS: Final[dict[Split, tuple[str, int, int]]] = {"iid": ("IID", 87, 120), "shards": ("two shards", 664, 664)}
@@ -42,7 +42,7 @@ def table(store: Store) -> str:
         if (curves := store.read(trial)) is not None:
             accuracy = curves.accuracy
             lacking = f" (only {len(accuracy)} rounds run)" if len(accuracy) < published else ""
-            reached = first_round(accuracy, AIM) or f"more than {len(accuracy)}"
+            reached = first_round(accuracy, TARGET) or f"more than {len(accuracy)}"
             own = [str(reached), f"{100 * max(accuracy[:published]):.1f} %{lacking}"]
         rows.append([title, published, *own])
     return markdown(["rounds to 97 %", "published", "Edgetrain", "best accuracy by the published round"], rows)

@@ -21,7 +21,7 @@ ROUNDS: Final = 100
 #: Single rounds differ by more than the strategies, so a figure is the mean of this many.
 LAST: Final = 10
 EARLY: Final = 30
-AIM: Final = 0.75
+TARGET: Final = 0.75
 #: Own models are measured for all writers of the sample, whose test sets together are the common one.
 WRITERS: Final = 105
 #: Row -> its options.
@@ -63,12 +63,12 @@ def span_until(round_: int) -> str:
 
 
 def table(store: Store) -> str:
-    """Return each row's accuracy early and at the end, and when its seeds first reached the aim."""
+    """Return each row's accuracy early and at the end, and when its seeds first reached the target accuracy."""
     rows = []
     for name in ROWS:
         runs = store.finished(trials_of(name))
         cells = [over_seeds([percent_until(run, end) for run in runs], len(SEEDS)) for end in (EARLY, ROUNDS)]
-        reached = ", ".join(str(first_round(accuracy_of(run), AIM) or "never") for run in runs)
+        reached = ", ".join(str(first_round(accuracy_of(run), TARGET) or "never") for run in runs)
         rows.append([PERSONAL.get(name, name), *cells, reached])
     spans = map(span_until, (EARLY, ROUNDS))
-    return markdown(["accuracy, %", *spans, f"first round at {100 * AIM:.0f} %, by seed"], rows)
+    return markdown(["accuracy, %", *spans, f"first round at {100 * TARGET:.0f} %, by seed"], rows)
