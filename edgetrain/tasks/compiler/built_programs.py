@@ -56,6 +56,7 @@ SOURCES: Final = (
     "tasks/compiler/preparing.py",
     "tasks/compiler/specs.py",
     "tasks/compiler/converting.py",
+    "tasks/compiler/train_signature.py",
     "tasks/builtin/detection.py",
     "tasks/compiler/differentiating/*.py",
     "tasks/compiler/exporting.py",
@@ -124,7 +125,7 @@ class BuiltProgram:
     def for_task(self, task: Task, index: DataIndex | None = None) -> "BuiltProgram":
         """Return the program with what sites need to read tables without `columns`: the labels' column, and the inputs' names.
 
-        It also says whether examples that look like pictures were arrays.
+        It also says whether examples that look like images were arrays.
         """
         known, names = (
             self.spec.preprocessing | mark_of_arrays(self.spec, index),

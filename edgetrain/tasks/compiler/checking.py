@@ -1,7 +1,9 @@
 """Check that a program predicts and trains as the user's Keras model does. Importing this module imports TensorFlow."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
+from itertools import product
 from typing import Any, Final, cast
 
 import keras
@@ -41,10 +43,27 @@ UNLIKELY: Final = 1e-4
 SEED: Final = 11
 #: Examples in the batch that is shorter than the program's.
 FEW: Final = 7
+#: With this many tensors, Keras's steps are most of a check's time. They then get only FEWEST to FEW examples.
+MANY: Final = 50
+FEWEST: Final = 4
+
+
+@dataclass(frozen=True)
+class _Examples:
+    """Inputs, labels, and the weight of each label if the program takes one."""
+
+    x: Array
+    labels: Array
+    factors: Array | None
+
+    def first(self, count: int) -> "_Examples":
+        return _Examples(self.x[:count], self.labels[:count], None if self.factors is None else self.factors[:count])
 
 
 def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
     """Compare a program, in each engine, with `predict` and with `train_on_batch` on a full and on a short batch of random examples.
+
+    For a large model, the full batch first consists of repeats of the short one, so that Keras computes only that.
 
     Raises:
         TaskInvalid: the model does something that programs do not; the message names it.
@@ -55,13 +74,17 @@ def check_program(program: bytes, spec: TaskSpec, reference: Reference) -> None:
     rng, weights = np.random.default_rng(SEED), program_weights(reference.ready)
     x = random_examples(rng, reference.ready, spec, spec.program_batch)
     labels = random_labels(rng, spec, engines[0].classes)
-    with _blaming(reference, *_suspects(reference, "predict_step")):
-        _check_answers(engines, reference, weights, x, labels)
     factors = rng.uniform(0.2, 2, (len(x), *spec.steps)).astype(np.float32) if spec.weighted else None
+    examples = _Examples(x, labels, factors)
+    if (count := _enough_examples(spec, reference)) and _agrees_on_repeats(
+        engines, reference, weights, examples, count
+    ):
+        return
+    with _blaming(reference, *_suspects(reference, "predict_step")):
+        _check_answers(engines, reference, weights, examples, np.arange(len(x)))
     for count in sorted({len(x), min(FEW, max(1, len(x) - 1))}, reverse=True):
         with _blaming(reference, *_suspects(reference, *METHODS, is_short=count < len(x))):
-            own = None if factors is None else factors[:count]
-            _check_step(engines, reference, weights, x[:count], labels[:count], own)
+            _check_steps(engines, reference, weights, examples.first(count), [np.arange(count)])
 
 
 def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float] | None = None) -> None:
@@ -74,12 +97,43 @@ def compare(what: str, actual: Arrays, wanted: Arrays, more: Mapping[str, float]
             )
 
 
+def _enough_examples(spec: TaskSpec, reference: Reference) -> int | None:
+    """Return how many examples fill a large model's batch if they are repeated, or None if Keras has to compute the full batch.
+
+    That is so if Keras would run a user's code that the program has not traced, because this may treat a larger batch differently.
+    """
+    has_own_loss = reference.compiled is not None and not isinstance(reference.compiled.loss, str)
+    if len(spec.weights) < MANY or has_own_loss or reference.overridden(*METHODS):
+        return None
+    counts = range(FEWEST, min(FEW + 1, spec.program_batch))
+    return next((count for count in reversed(counts) if spec.program_batch % count == 0), None)
+
+
+def _agrees_on_repeats(
+    engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, count: int
+) -> bool:
+    """Return whether Keras's results for `count` examples are the program's, also for a full batch of their repeats in random order.
+
+    Repeats change no mean, and so neither a batch's statistics nor its gradient. A difference may only be due to a model that sums over
+    its batch, so the caller decides with the full batch.
+    """
+    few, repeats = examples.first(count), np.random.default_rng(SEED).permutation(len(examples.x)) % count
+    try:
+        with _blaming(reference, None, False):
+            _check_answers(engines, reference, weights, few, repeats)
+            _check_steps(engines, reference, weights, few, [repeats, np.arange(count)])
+    except (ProgramInvalid, TaskInvalid):
+        return False
+    return True
+
+
 def _check_answers(
-    engines: list[TrainingProgram], reference: Reference, weights: Arrays, x: Array, labels: Array
+    engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, rows: Array
 ) -> None:
-    spec, wanted = engines[0].spec, reference.predict(x)
+    """Compare the answers and metrics for these `rows` of the examples."""
+    spec, wanted, labels = engines[0].spec, reference.predict(examples.x)[rows], examples.labels[rows]
     for engine in engines:
-        logits = engine.infer(weights, x)
+        logits = engine.infer(weights, examples.x[rows])
         answers = np.asarray(keras.activations.get(reference.loss.ending)(logits))
         compare("infer of the program", {"the output": answers}, {"the output": wanted})
     truth = tf.constant(labels, tf.float32)
@@ -91,22 +145,16 @@ def _check_answers(
     )
 
 
-def _check_step(
-    engines: list[TrainingProgram],
-    reference: Reference,
-    weights: Arrays,
-    x: Array,
-    labels: Array,
-    factors: Array | None,
+def _check_steps(
+    engines: list[TrainingProgram], reference: Reference, weights: Arrays, examples: _Examples, batches: Sequence[Array]
 ) -> None:
-    spec, nudge = engines[0].spec, np.random.default_rng(SEED)
-    labels, wanted = _likely_step(reference, spec, x, labels, factors)
+    """Compare Keras's step on the examples with each engine's on each of the `batches`, which are rows of the examples."""
+    spec, nudge, x, factors = engines[0].spec, np.random.default_rng(SEED), examples.x, examples.factors
+    labels, wanted = _likely_step(reference, spec, x, examples.labels, factors)
     y = {spec.y[0].name: labels} | ({} if factors is None else {SAMPLE_WEIGHT: factors})
     allowed = rounding_of(weights, wanted.falls)
-    for engine in engines:
-        outcome = engine.train_on(
-            weights, x, y, ClientSettings(), [(np.arange(len(x)), 1.0)], draws=cast("Any", _Constant())
-        )
+    for rows, engine in product(batches, engines):
+        outcome = engine.train_on(weights, x, y, ClientSettings(), [(rows, 1.0)], draws=cast("Any", _Constant()))
         falls = {name: weights[name] - outcome.weights[name] for name in weights}
         _compare_steps(falls, wanted, allowed, lambda size: reference.step(x, labels, factors, nudge, size))
         if wanted.loss is not None:

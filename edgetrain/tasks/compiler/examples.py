@@ -70,7 +70,7 @@ def random_examples(rng: np.random.Generator, model: Any, spec: TaskSpec, count:
 
 
 def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt.NDArray[Any]:
-    """Return labels for a batch, with as many different classes as possible; for a detector two objects in each picture."""
+    """Return labels for a batch, with as many different classes as possible; for a detector two objects in each image."""
     shape = (spec.program_batch, *spec.y[0].shape)
     if spec.kind == "regression":
         return rng.random(shape, np.float32)
@@ -79,9 +79,9 @@ def random_labels(rng: np.random.Generator, spec: TaskSpec, classes: int) -> npt
         return (rng.permutation(max(prod(shape), count))[: prod(shape)] % count).reshape(shape)
     objects = np.zeros(shape, np.float32)
     objects[:, :, 0] = -1
-    for pictures, (low, high) in zip((objects[:, 0], objects[:, 1]), ((0.05, 0.45), (0.55, 0.95)), strict=True):
-        pictures[:, 0] = rng.integers(0, classes, len(pictures))
-        pictures[:, 1:5] = np.sort(rng.uniform(low, high, (len(pictures), 2, 2)), axis=1).reshape(-1, 4)
+    for images, (low, high) in zip((objects[:, 0], objects[:, 1]), ((0.05, 0.45), (0.55, 0.95)), strict=True):
+        images[:, 0] = rng.integers(0, classes, len(images))
+        images[:, 1:5] = np.sort(rng.uniform(low, high, (len(images), 2, 2)), axis=1).reshape(-1, 4)
     return objects
 
 

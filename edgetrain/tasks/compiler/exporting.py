@@ -14,6 +14,7 @@ from edgetrain.tasks.compiler.converting import Signature, program_of, stored_pr
 from edgetrain.tasks.compiler.differentiating.learning import mean_of
 from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.network import Differentiated
+from edgetrain.tasks.compiler.differentiating.normalizing import is_deep
 from edgetrain.tasks.compiler.differentiating.recurrent import is_recurrent
 from edgetrain.tasks.compiler.differentiating.refusals import lacking, unusable
 from edgetrain.tasks.compiler.differentiating.settings import for_programs
@@ -22,6 +23,7 @@ from edgetrain.tasks.compiler.half_precision import halved
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.lowering.network import Network
 from edgetrain.tasks.compiler.planning import NoPlan, plan_of
+from edgetrain.tasks.compiler.train_signature import with_train
 from edgetrain.tasks.compiler.variables import (
     constrained_of,
     is_in_layers_order,
@@ -91,11 +93,15 @@ def export_program(
     by_name = signatures_of(model, spec, wanted, network=network)
     if front is not None and not only:
         by_name[signatures.INFER_FEATURES] = _features(front, spec)
+    is_train_derived = network is not None and not only and is_deep(model) and not is_recurrent(model)
+    if is_train_derived:
+        del by_name[signatures.TRAIN]
     try:
         program = (stored_program_of if network is None else program_of)(by_name)
     except ConverterError as error:
         raise lacking(model, str(error)) from error
-    return halved(program) if spec.constants else program
+    program = halved(program) if spec.constants else program
+    return with_train(program) if is_train_derived else program
 
 
 def export_front(front: Any, spec: TaskSpec) -> bytes:

@@ -24,7 +24,7 @@ from edgetrain.tasks.compiler.variables import program_weights
 from edgetrain.tasks.tensorflow_internals import convert_variables_to_constants_v2, without_call_stacks
 
 Tensor = Any
-#: The input of both files, one example; for a detector a picture in the format of `detector.json`.
+#: The input of both files, one example; for a detector an image in the format of `detector.json`.
 INPUT: Final = "input"
 #: Outputs of models that predict numbers, and of those that end in a softmax or in sigmoids.
 NUMBERS: Final = "numbers"
@@ -37,10 +37,15 @@ BELOW_ALL: Final = -1e30
 
 @dataclass(frozen=True)
 class Frozen:
-    """`graph` is a GraphDef (`frozen_inference_graph.pb`), `program` a .tflite file; both have the same input and outputs."""
+    """`operators` is TensorFlow's graph, `program` a .tflite file; both have the same input and outputs."""
 
-    graph: bytes
+    operators: Any
     program: bytes
+
+    @property
+    def graph(self) -> bytes:
+        """Return the bytes of `frozen_inference_graph.pb`."""
+        return bytes(self.operators.as_graph_def().SerializeToString(deterministic=True))
 
 
 def freeze(model: Any, spec: TaskSpec, *, apart: bool = False) -> Frozen:
@@ -91,12 +96,9 @@ def _frozen(model_answer: Callable[[Tensor], Tensor], model: Any, spec: TaskSpec
         concrete = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function()
     names = list(outputs(tf.zeros([1, *model.output_shape[1:]])))
     if concrete.captured_inputs:  # Keras's variables: the model has a fast form
-        definition = convert_variables_to_constants_v2(concrete).graph.as_graph_def()
-        program = stored_frozen_program_of(definition, [INPUT], names)
-    else:
-        definition = concrete.graph.as_graph_def()
-        program = frozen_program_of(concrete.graph, [INPUT], names)
-    return Frozen(definition.SerializeToString(deterministic=True), halved(program))
+        graph = convert_variables_to_constants_v2(concrete).graph
+        return Frozen(graph, halved(stored_frozen_program_of(graph.as_graph_def(), [INPUT], names)))
+    return Frozen(concrete.graph, halved(frozen_program_of(concrete.graph, [INPUT], names)))
 
 
 def _with_separated_layers(model: Any, x: Tensor) -> Tensor:

@@ -44,7 +44,7 @@ def task_spec(
 
 
 def _range_of(task: Task) -> dict[str, list[float]]:
-    """Return the entry for a task's `x_range`. A detector's pictures are always within it, and JSON has no infinity."""
+    """Return the entry for a task's `x_range`. A detector's images are always within it, and JSON has no infinity."""
     if task.x_range is None or task.kind == "detection":
         return {}
     return {X_RANGE: [min(max(float(bound), -sys.float_info.max), sys.float_info.max) for bound in task.x_range]}

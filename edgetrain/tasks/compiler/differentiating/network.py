@@ -48,6 +48,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = with_loops(
         **Normalizing().replacements,
     }
 )
+OF_DEEP_NETWORKS: Final[Mapping[str, Replacement]] = {**Depthwise(by_rows=True).replacements, **products.WITH_PADS}
 
 
 class Differentiated:
@@ -61,7 +62,7 @@ class Differentiated:
         #: For the other variables their values, or the positions of those that are statistics.
         self._others = [places.get(id(variable), variable.numpy()) for variable in model.non_trainable_variables]
         self._inferences: dict[int, Traced] = {}
-        self._replacements = {**REPLACEMENTS, **Depthwise(by_rows=is_deep(model)).replacements}
+        self._replacements = {**REPLACEMENTS, **OF_DEEP_NETWORKS} if is_deep(model) else REPLACEMENTS
 
     @property
     def noise(self) -> int:

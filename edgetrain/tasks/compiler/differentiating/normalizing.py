@@ -1,4 +1,4 @@
-"""Batch normalisation in the training of deep networks, with few operators.
+"""Batch normalisation in deep networks, with few operators.
 
 Keras's own call and its gradient are more than a hundred operators for each layer, which are most of the time of a deep network's build.
 Here a trace has one operator for a layer and one for its gradient, and the program about thirty.
@@ -46,11 +46,13 @@ def fused_layers(model: Any) -> list[Any]:
 
 
 def fused(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
-    """Return a function that calls a layer in training on the channels of images. Otherwise, and with a mask, it uses `call`."""
+    """Return a function that calls a layer on its last axis. For another axis, and with a mask, it uses `call`."""
 
     def called(inputs: Tensor, training: bool | None = None, mask: Tensor | None = None) -> Tensor:
-        if not training or mask is not None or layer.axis not in (-1, len(inputs.shape) - 1):
+        if mask is not None or layer.axis not in (-1, len(inputs.shape) - 1):
             return call(inputs, training=training, mask=mask)
+        if not training:
+            return _with_moving_statistics(layer, inputs)
         batch, *inner, channels = inputs.shape
         is_image = len(inputs.shape) == len(PIXELS) + 1
         answer, _, _, mean, variance, _ = tf.raw_ops.FusedBatchNormV3(
@@ -67,6 +69,13 @@ def fused(layer: Any, call: Callable[..., Tensor]) -> Callable[..., Tensor]:
         return answer if is_image else tf.reshape(answer, inputs.shape)
 
     return called
+
+
+def _with_moving_statistics(layer: Any, inputs: Tensor) -> Tensor:
+    """Return a layer's result in inference. Keras computes the same, but first reshapes each of the four weights."""
+    scale, offset = layer.gamma.value if layer.scale else None, layer.beta.value if layer.center else None
+    mean, variance = layer.moving_mean.value, layer.moving_variance.value
+    return tf.nn.batch_normalization(inputs, mean, variance, offset, scale, layer.epsilon)
 
 
 class Normalizing:

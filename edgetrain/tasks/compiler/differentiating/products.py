@@ -5,6 +5,7 @@ convolution becomes one product with the elements of its window. Layers with con
 """
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from math import prod
 from typing import Final
 
@@ -13,6 +14,8 @@ import tensorflow as tf
 from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacement, Tensor, again
 from edgetrain.tasks.compiler.differentiating.windows import Windows
 from edgetrain.tasks.compiler.lowering.ops import concat
+
+OF_INPUT: Final = ("Conv2DBackpropInput", "Conv3DBackpropInputV2")
 
 
 def product(a: Tensor, b: Tensor, *, transpose_a: bool = False, transpose_b: bool = False) -> Tensor:
@@ -58,7 +61,7 @@ def _gradient_of_filters(operation: Operation, inputs: Sequence[Tensor]) -> Sequ
     return [tf.reshape(concat(gradients), shape)]
 
 
-def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
+def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor], *, pads: bool = False) -> Sequence[Tensor]:
     _, filters, d = inputs
     *size, channels, _ = filters.shape
     shape = operation.outputs[0].shape
@@ -69,7 +72,7 @@ def _gradient_of_input(operation: Operation, inputs: Sequence[Tensor]) -> Sequen
         seen = tf.reshape(
             product(rows_of(own), rows_of(weights), transpose_b=True), [*d.shape[:-1], prod(size) * channels]
         )
-        gradients.append(windows.returned(tf.split(seen, prod(size), -1)))
+        gradients.append(windows.returned(tf.split(seen, prod(size), -1), pads=pads))
     return [concat(gradients)]
 
 
@@ -89,5 +92,7 @@ REPLACEMENTS: Final[Mapping[str, Replacement]] = {
     "MatMul": _matmul,
     **dict.fromkeys(("Conv2D", "Conv3D"), _convolution),
     **dict.fromkeys(("Conv2DBackpropFilter", "Conv3DBackpropFilterV2"), _gradient_of_filters),
-    **dict.fromkeys(("Conv2DBackpropInput", "Conv3DBackpropInputV2"), _gradient_of_input),
+    **dict.fromkeys(OF_INPUT, _gradient_of_input),
 }
+#: For deep networks, whose files would consist mostly of the zeros between the positions that a stride reads.
+WITH_PADS: Final[Mapping[str, Replacement]] = dict.fromkeys(OF_INPUT, partial(_gradient_of_input, pads=True))

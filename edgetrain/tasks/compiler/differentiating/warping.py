@@ -1,4 +1,4 @@
-"""Rotate, move or stretch pictures by a projective transform; LiteRT has no operator for this."""
+"""Rotate, move or stretch images by a projective transform; LiteRT has no operator for this."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
@@ -10,8 +10,8 @@ from edgetrain.tasks.compiler.differentiating.copying import Operation, Replacem
 
 def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tensor]:
     """Read each pixel from the position that the transform gives; between pixels, interpolate the four neighbours."""
-    pictures, transforms, _, outside = inputs
-    batch, height, width, channels = pictures.shape
+    images, transforms, _, outside = inputs
+    batch, height, width, channels = images.shape
     _, rows, columns, _ = operation.outputs[0].shape
     a, b, c, d, e, f, g, h = (tf.reshape(column, [-1, 1, 1]) for column in tf.unstack(transforms, axis=1))
     x = tf.reshape(tf.range(float(columns)), [1, 1, columns])
@@ -22,7 +22,7 @@ def _projected(operation: Operation, inputs: Sequence[Tensor]) -> Sequence[Tenso
     every = tf.zeros([batch, rows, columns])
     at_x = inside((a * x + b * y + c) / depth + every, width)
     at_y = inside((d * x + e * y + f) / depth + every, height)
-    pixels = tf.reshape(pictures, [batch * height * width, channels])
+    pixels = tf.reshape(images, [batch * height * width, channels])
     first = tf.reshape(tf.range(batch) * (height * width), [batch, 1, 1])
 
     def read(row: Tensor, column: Tensor) -> Tensor:
@@ -46,14 +46,14 @@ def _rounded(place: Tensor) -> Tensor:
 
 
 def _reflected(place: Tensor, extent: int) -> Tensor:
-    """Reflect positions outside the picture: dcba|abcd|dcba."""
+    """Reflect positions outside the image: dcba|abcd|dcba."""
     period = 2.0 * extent
     within = place - period * tf.floor(place / period)
     return _nearest(tf.where(within >= extent, period - within - 1.0, within), extent)
 
 
 def _wrapped(place: Tensor, extent: int) -> Tensor:
-    """Wrap positions outside the picture: abcd|abcd|abcd."""
+    """Wrap positions outside the image: abcd|abcd|abcd."""
     last = max(extent - 1.0, 1.0)
     below = place + extent * (tf.floor(-place / last) + 1.0)
     above = place - extent * tf.floor(place / last)
@@ -61,7 +61,7 @@ def _wrapped(place: Tensor, extent: int) -> Tensor:
 
 
 def _nearest(place: Tensor, extent: int) -> Tensor:
-    """Move positions outside the picture to its edge: aaaa|abcd|dddd."""
+    """Move positions outside the image to its edge: aaaa|abcd|dddd."""
     return tf.clip_by_value(place, 0.0, extent - 1.0)
 
 
@@ -69,7 +69,7 @@ def _as_it_is(place: Tensor, extent: int) -> Tensor:  # noqa: ARG001 (places hav
     return place
 
 
-#: TensorFlow's fill modes -> the position that is read instead of one outside the picture.
+#: TensorFlow's fill modes -> the position that is read instead of one outside the image.
 INSIDE: Final[Mapping[str, Callable[[Tensor, int], Tensor]]] = {
     "CONSTANT": _as_it_is,
     "NEAREST": _nearest,

@@ -93,11 +93,14 @@ class Windows:
             x = tf.pad(x, [[0, 0], *zip(lows, highs, strict=True), [0, 0]], constant_values=outside)
         return [self._at(x, [place + low for place, low in zip(offset, lows, strict=True)]) for offset in self.offsets]
 
-    def returned(self, parts: Sequence[Tensor]) -> Tensor:
-        """Add each element's part to the position that it was read from: the transpose of `seen`, [batch, *source, channels]."""
+    def returned(self, parts: Sequence[Tensor], *, pads: bool = False) -> Tensor:
+        """Add each element's part to the position that it was read from: the transpose of `seen`, [batch, *source, channels].
+
+        The zeros at positions that no element reads are constants of the file, unless an operator `pads` them in.
+        """
         if self.is_pointwise:
             return parts[0]
-        return self._woven(list(zip(self.offsets, parts, strict=True)), 0)
+        return self._woven(list(zip(self.offsets, parts, strict=True)), 0, pads)
 
     def _at(self, x: Tensor, begin: Sequence[int]) -> Tensor:
         ends = [
@@ -107,7 +110,7 @@ class Windows:
             return tf.slice(x, [0, *begin, 0], [x.shape[0], *self.stops, x.shape[-1]])
         return tf.strided_slice(x, [0, *begin, 0], [x.shape[0], *ends, x.shape[-1]], [1, *self.strides, 1])
 
-    def _woven(self, parts: list[tuple[Extents, Tensor]], axis: int) -> Tensor:
+    def _woven(self, parts: list[tuple[Extents, Tensor]], axis: int, pads: bool) -> Tensor:
         """Join the parts along `axis` and the following ones. Positions that a stride skips are between those of other elements."""
         if axis == len(self.source):
             total = parts[0][1]
@@ -121,16 +124,20 @@ class Windows:
             own = [(offset, part) for offset, part in parts if offset[axis] % stride == phase]
             groups = {offset[axis]: [entry for entry in own if entry[0][axis] == offset[axis]] for offset, _ in own}
             moved = [
-                window(self._woven(group, axis + 1), axis + 1, -(place // stride), length)
+                window(self._woven(group, axis + 1, pads), axis + 1, -(place // stride), length)
                 for place, group in groups.items()
             ]
             phases.append(tf.add_n(moved) if moved else None)
         some = next(phase for phase in phases if phase is not None)
         if stride == 1:
             return some
-        shape = [*some.shape[: axis + 2], 1, *some.shape[axis + 2 :]]
-        woven = [tf.reshape(tf.zeros_like(some) if phase is None else phase, shape) for phase in phases]
-        joined = tf.reshape(
-            tf.concat(woven, axis + 2), [*some.shape[: axis + 1], length * stride, *some.shape[axis + 2 :]]
-        )
+        if pads and any(phase is None for phase in phases):
+            rows = [prod(some.shape[: axis + 2]), 1, -1]
+            read = {place: tf.reshape(phase, rows) for place, phase in enumerate(phases) if phase is not None}
+            woven = tf.add_n([window(phase, 1, -place, stride) for place, phase in read.items()])
+        else:
+            shape = [*some.shape[: axis + 2], 1, *some.shape[axis + 2 :]]
+            filled = [tf.reshape(tf.zeros_like(some) if phase is None else phase, shape) for phase in phases]
+            woven = tf.concat(filled, axis + 2)
+        joined = tf.reshape(woven, [*some.shape[: axis + 1], length * stride, *some.shape[axis + 2 :]])
         return window(joined, axis + 1, 0, extent)

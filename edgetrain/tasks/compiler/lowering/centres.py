@@ -4,12 +4,12 @@ X. Zhou, D. Wang, P. Krähenbühl: "Objects as Points" (2019): a map of centres 
 smaller near a centre (equation 1), and a box at each centre, trained by its absolute error (equation 3). The bump around a centre has the
 proportions of its object: Z. Liu et al., "Training-Time-Friendly Network for Real-Time Object Detection" (AAAI 2020), equation 2.
 
-With Y the bumps, p = sigmoid(z) and b the predicted boxes, the loss of a picture is the sum over all cells and classes of
+With Y the bumps, p = sigmoid(z) and b the predicted boxes, the loss of an image is the sum over all cells and classes of
 
     -(1 - p)^2 log p              where Y = 1, that is at an object's centre
     -(1 - Y)^4 p^2 log(1 - p)     elsewhere, but not in a crowd
 
-and BOX_WEIGHT |b - b*| over the cells with a centre; that of a batch is the mean over its pictures. It is not divided by the number of
+and BOX_WEIGHT |b - b*| over the cells with a centre; that of a batch is the mean over its images. It is not divided by the number of
 objects, so that the gradients of a batch's parts add up to the batch's.
 """
 
@@ -26,7 +26,7 @@ BOX_WEIGHT: Final = 1.0
 BOX_NUMBERS: Final = 4
 #: A bump's standard deviation relative to its object's extent: 0.54 / 6 (Liu et al.).
 SPREAD: Final = 0.09
-#: Minimum extent of an object as a fraction of the picture, so that its logarithm is finite.
+#: Minimum extent of an object as a fraction of the image, so that its logarithm is finite.
 LEAST_EXTENT: Final = 1e-4
 
 
@@ -90,7 +90,7 @@ def targets_of(objects: Tensor, height: int, width: int, classes: int) -> Target
 
 
 def axis_of(low: Tensor, high: Tensor, extent: int, least_spread: float = 0.0) -> Axis:
-    """Return the objects between `low` and `high`, given as fractions of the picture. `least_spread` of a bump is in cells."""
+    """Return the objects between `low` and `high`, given as fractions of the image. `least_spread` of a bump is in cells."""
     cells = tf.constant(np.arange(extent, dtype=np.float32).reshape(extent, 1))
     middle = (low + high) * (extent / 2)
     cell = tf.minimum(tf.floor(middle), extent - 1.0)
@@ -111,7 +111,7 @@ def is_positive(t: Tensor) -> Tensor:
 
 
 def losses_and_gradient(z: Tensor, targets: Targets) -> tuple[Tensor, Tensor]:
-    """Return the loss of each picture, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
+    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
     classes = z.shape[-1] - BOX_NUMBERS
     shape = list(z.shape[:-1])
     logits = tf.slice(z, [0, 0, 0, 0], [*shape, classes])

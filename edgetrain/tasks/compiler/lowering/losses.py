@@ -103,7 +103,7 @@ FAST_LOSSES: Final[Mapping[str, Loss]] = {
     "squared_hinge": NumberLoss(_squared_hinge),
 }
 
-#: For an output [height, width, batch, classes + 4], this returns each picture's loss, and the gradient of their sum.
+#: For an output [height, width, batch, classes + 4], this returns each image's loss, and the gradient of their sum.
 MapLoss = Callable[[Tensor], tuple[Tensor, Tensor]]
 #: These return that function for objects [batch, most, 6], the map's height and width, and the number of classes.
 DETECTOR_LOSSES: Final[Mapping[str, Callable[[Tensor, int, int, int], MapLoss]]] = {

@@ -50,7 +50,7 @@ class Regions:
         rows = tf.reshape(down.bumps * (is_object * (1.0 - crowd)), [height, 1, batch * most])
         bumps = tf.reshape(rows * tf.reshape(right.bumps, [1, width, batch * most]), [height * width, batch, most])
         names = tf.constant(np.arange(classes, dtype=np.float32).reshape(classes, 1))
-        self.is_of_class = self.by_picture(tf.nn.relu(1.0 - tf.abs(label - names)))
+        self.is_of_class = self.by_image(tf.nn.relu(1.0 - tf.abs(label - names)))
         # Not transposed afterwards: the converter would move the loss's 1 - heat before the transposition, and make it heat - 1.
         heat = _highest_by_class(bumps, self.is_of_class)
 
@@ -64,22 +64,20 @@ class Regions:
             self.share * tf.minimum((2 / cells) / extent, 1.0) for extent, cells in zip(extents, self._map, strict=True)
         ]
         weights = concat([*of_centre, self.share, self.share], 0)
-        self.bumps = self.by_picture(bumps)
+        self.bumps = self.by_image(bumps)
         self.owned = _owners(self.bumps)
         cell_middles = np.zeros((height, width, 1, 4), np.float32)
         cell_middles[:, :, 0, :2] = np.moveaxis(np.mgrid[:height, :width], 0, -1) + 0.5
 
-        crowds = matmul(
-            self.by_picture(down.inside * (is_object * crowd)), self.by_picture(right.inside), adjoint_b=True
-        )
+        crowds = matmul(self.by_image(down.inside * (is_object * crowd)), self.by_image(right.inside), adjoint_b=True)
         self.targets = Targets(
             heat=tf.reshape(heat, [height, width, batch, classes]),
-            boxes=self.by_place(matmul(self.owned, self.by_picture(boxes), adjoint_b=True)) - cell_middles,
-            centres=self.by_place(matmul(self.owned * self.bumps, self.by_picture(weights), adjoint_b=True)),
+            boxes=self.by_place(matmul(self.owned, self.by_image(boxes), adjoint_b=True)) - cell_middles,
+            centres=self.by_place(matmul(self.owned * self.bumps, self.by_image(weights), adjoint_b=True)),
             counted=self.by_place(1.0 - tf.minimum(crowds, 1.0)),
         )
 
-    def by_picture(self, rows: Tensor) -> Tensor:
+    def by_image(self, rows: Tensor) -> Tensor:
         """Convert [n, batch * most] into [batch, n, most]."""
         return tf.transpose(tf.reshape(rows, [-1, self._batch, self._most]), [1, 0, 2])
 

@@ -1,4 +1,4 @@
-"""Multiply by one number and add another: as a first layer this can invert a network's pictures, for example."""
+"""Multiply by one number and add another: as a first layer this can invert a network's images, for example."""
 
 from dataclasses import dataclass
 

@@ -1,7 +1,7 @@
 """The loss `soft_regions`, and its gradient: every cell of an object's region learns its score, its class and its box.
 
 With `regions`, one cell of an object learns a high score. In varied scenes, that is too little to learn from. With Y, the regions and the
-boxes' errors as in `edgetrain.tasks.compiler.lowering.regions`, S the sum of an object's bump, and p = sigmoid(z), the loss of a picture is
+boxes' errors as in `edgetrain.tasks.compiler.lowering.regions`, S the sum of an object's bump, and p = sigmoid(z), the loss of an image is
 the sum of
 
     -w (Y - p)^2 (Y log p + (1 - Y) log(1 - p))     over all cells and classes
@@ -33,10 +33,10 @@ def regions_of(objects: Tensor, height: int, width: int, classes: int) -> Region
 
 
 def losses_and_gradient(z: Tensor, regions: Regions) -> tuple[Tensor, Tensor]:
-    """Return the loss of each picture, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
+    """Return the loss of each image, [batch], and the gradient of their sum with respect to z [height, width, batch, classes + 4]."""
     height, width, batch, channels = z.shape
     classes = channels - BOX_NUMBERS
-    targets, per_bump = regions.targets, regions.by_picture(regions.share * (1 / BOX_WEIGHT))
+    targets, per_bump = regions.targets, regions.by_image(regions.share * (1 / BOX_WEIGHT))
 
     def by_class(cells: Tensor) -> Tensor:
         return regions.by_place(matmul(cells, regions.is_of_class, adjoint_b=True))

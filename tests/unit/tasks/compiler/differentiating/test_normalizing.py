@@ -4,9 +4,11 @@ import hashlib
 
 import numpy as np
 import pytest
+from ai_edge_litert.interpreter import Interpreter
 
 from edgetrain import keys
 from edgetrain.errors import ProgramInvalid
+from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.compiler.checking import compare, rounding_of
 from edgetrain.tasks.compiler.differentiating import normalizing
@@ -51,6 +53,30 @@ def test_every_form_trains_as_in_keras(written_out):
     assert sorted(written_out) == [(1, 1, 6), (4, 4, 4), (16, 1, 5)]
     assert len(built.spec.statistics) == 8
     assert keys.TEMPLATE_FILE in built.files
+
+
+def strided():
+    from keras import Input, Sequential, layers
+
+    first = (layers.Conv2D(32, 1, activation="tanh"), layers.BatchNormalization())
+    last = (layers.Conv2D(2, 1, strides=(2, 3)), layers.Dropout(0.5), layers.GlobalAveragePooling2D(), layers.Dense(3))
+    return Sequential([Input((32, 32, 1)), *first, *last])
+
+
+def test_train_is_gradients_with_subtractions_and_the_file_has_no_zeros_of_strides(written_out):
+    built = build_program(task_of_model(strided, "strided"))
+    file, spec, rng = built.files[keys.PROGRAM_FILE], built.spec, np.random.default_rng(0)
+    interpreter = Interpreter(model_content=file)
+    given = {one.name: rng.random(one.shape, np.float32) for one in signatures.step_inputs(spec)}
+    given["y"] = np.floor(3 * given["y"])
+    falls, after = (interpreter.get_signature_runner(name)(**given) for name in ("gradients", "train"))
+    assert after.pop("loss") == falls["loss"] > 0
+    assert len(after) == len(spec.weights) == 10
+    for place in range(len(spec.weights)):
+        assert falls[f"g{place}"].any()
+        np.testing.assert_array_equal(after[f"w{place}"], given[f"w{place}"] - falls[f"g{place}"])
+    assert len(file) < 100_000  # the zeros would take 1.8 MB
+    assert (file.index(b"TFL3", 8) - 4) % 16 == 0  # where the converter's own file begins
 
 
 def test_the_check_notices_padding_in_the_statistics(written_out, monkeypatch):

@@ -44,4 +44,5 @@ def test_seen_and_returned(case):
                 returned[:, *at] += parts[number][:, *stop]
     for found, wanted in zip(windows.seen(tf.constant(x), 9), seen, strict=True):
         np.testing.assert_array_equal(found, wanted)
-    np.testing.assert_allclose(windows.returned([tf.constant(part) for part in parts]), returned, atol=1e-5)
+    for pads in (False, True):
+        np.testing.assert_allclose(windows.returned([*map(tf.constant, parts)], pads=pads), returned, atol=1e-5)

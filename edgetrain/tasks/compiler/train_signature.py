@@ -1,0 +1,109 @@
+"""Add the signature `train` to a LiteRT file that has `gradients`, without converting the step a second time.
+
+A FlatBuffer's tables refer to others by their distance, and only to later ones. So the file stays as it is, and gets a new beginning whose
+subgraph `train` lists the tensors and operators of `gradients`, and a subtraction for each weight.
+"""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Final
+
+import flatbuffers
+import numpy as np
+from ai_edge_litert import schema_py_generated as schema
+
+from edgetrain.runtime import signatures
+
+#: The file moves by a multiple of this many bytes, so that its constants stay aligned.
+ALIGNMENT: Final = 16
+OFFSET_BYTES: Final = 4
+
+
+def with_train(file: bytes) -> bytes:
+    """Return the file with the signature `train`. It must have no loops, because two subgraphs cannot share a loop's state."""
+    old, front = schema.Model.GetRootAs(file, 0), _Front(file)
+    defined = _all(old.SignatureDefs, old.SignatureDefsLength())
+    step = next(one for one in defined if one.SignatureKey().decode() == signatures.GRADIENTS)
+    train = schema.SignatureDefT.InitFromObj(step)
+    graph = _subtracting(front, old, train)
+    train.signatureKey, train.subgraphIndex = signatures.TRAIN, old.SubgraphsLength()
+    by_name = {one.SignatureKey().decode(): front.kept(one) for one in defined}
+    by_name[signatures.TRAIN] = train.Pack(front.builder)
+    code = schema.OperatorCodeT()
+    code.builtinCode = code.deprecatedBuiltinCode = schema.BuiltinOperator.SUB
+    fields = {
+        schema.ModelAddVersion: old.Version(),
+        schema.ModelAddOperatorCodes: front.longer(
+            old.OperatorCodes, old.OperatorCodesLength(), [code.Pack(front.builder)]
+        ),
+        schema.ModelAddSubgraphs: front.longer(old.Subgraphs, old.SubgraphsLength(), [graph]),
+        schema.ModelAddBuffers: front.longer(old.Buffers, old.BuffersLength()),
+        schema.ModelAddMetadata: front.longer(old.Metadata, old.MetadataLength()),
+        schema.ModelAddSignatureDefs: front.vector([by_name[name] for name in sorted(by_name)]),
+    }
+    front.builder.Finish(front.table(schema.ModelStart, fields), file_identifier=b"TFL3")
+    return bytes(front.builder.Output())
+
+
+def _subtracting(front: "_Front", old: Any, signature: Any) -> int:
+    """Write the subgraph of `gradients` with the subtractions, and change the results of its `signature` to theirs."""
+    graph = old.Subgraphs(signature.subgraphIndex)
+    arguments = {one.name.decode(): one.tensorIndex for one in signature.inputs}
+    results = {one.name.decode(): one for one in signature.outputs}
+    tensors, operators = list[int](), list[int]()
+    for place in range(len(results) - 1):  # all but the loss
+        result, weight = results[signatures.gradient(place)], arguments[signatures.weight(place)]
+        tensor, operator = schema.TensorT.InitFromObj(graph.Tensors(weight)), schema.OperatorT()
+        tensor.name, tensor.buffer = f"after{place}", 0  # by convention the empty buffer
+        operator.opcodeIndex = old.OperatorCodesLength()
+        operator.builtinOptionsType, operator.builtinOptions = schema.BuiltinOptions.SubOptions, schema.SubOptionsT()
+        operator.inputs, operator.outputs = [weight, result.tensorIndex], [graph.TensorsLength() + place]
+        result.name, result.tensorIndex = signatures.weight(place), operator.outputs[0]
+        tensors.append(tensor.Pack(front.builder))
+        operators.append(operator.Pack(front.builder))
+    fields = {
+        schema.SubGraphAddTensors: front.longer(graph.Tensors, graph.TensorsLength(), tensors),
+        schema.SubGraphAddOperators: front.longer(graph.Operators, graph.OperatorsLength(), operators),
+        schema.SubGraphAddInputs: front.places(graph.InputsAsNumpy()),
+        schema.SubGraphAddOutputs: front.places(one.tensorIndex for one in signature.outputs),
+        schema.SubGraphAddName: front.builder.CreateString(signatures.TRAIN),
+    }
+    return front.table(schema.SubGraphStart, fields)
+
+
+class _Front:
+    """Writes tables in front of a file. Its methods return the distance of what they wrote from the end."""
+
+    def __init__(self, file: bytes) -> None:
+        self.builder = flatbuffers.Builder(len(file))
+        self.builder.Prep(ALIGNMENT, len(file))
+        self._begin = self.builder.CreateByteVector(file) - OFFSET_BYTES
+
+    def kept(self, table: Any) -> int:
+        """Return the distance of one of the file's tables."""
+        return int(self._begin - table._tab.Pos)
+
+    def longer(self, table_at: Callable[[int], Any], count: int, more: Sequence[int] = ()) -> int:
+        """Write a vector of `count` tables of the file, and `more` new ones."""
+        return self.vector([*map(self.kept, _all(table_at, count)), *more])
+
+    def vector(self, tables: Sequence[int]) -> int:
+        """Write a vector of tables."""
+        self.builder.StartVector(OFFSET_BYTES, len(tables), OFFSET_BYTES)
+        for table in reversed(tables):
+            self.builder.PrependUOffsetTRelative(table)
+        return int(self.builder.EndVector())
+
+    def places(self, tensors: Iterable[int]) -> int:
+        """Write a vector of the numbers of tensors."""
+        return int(self.builder.CreateNumpyVector(np.fromiter(tensors, "<i4")))
+
+    def table(self, start: Callable[[Any], None], fields: Mapping[Callable[[Any, int], None], int]) -> int:
+        """Write a table. `fields` has each value by the schema's function that adds it."""
+        start(self.builder)
+        for add, value in fields.items():
+            add(self.builder, value)
+        return int(self.builder.EndObject())
+
+
+def _all(table_at: Callable[[int], Any], count: int) -> list[Any]:
+    return [*map(table_at, range(count))]
