@@ -72,7 +72,10 @@ class RunsQuery(Contract):
 
     task: Identifier | None = Field(default=None, description="Only runs of this task")
     search: str | None = Field(
-        default=None, pattern=PART_OF_NAME, description="Only runs whose id or task contains this, in any case"
+        default=None,
+        pattern=PART_OF_NAME,
+        description="Only runs whose id or task contains this, or whose strategy or status is this, in any case. "
+        "`finished` and `stopped` mean `SUCCEEDED` and `ABORTED`, and `failed` includes `TIMED_OUT`",
     )
     ids: str | None = Field(
         default=None,

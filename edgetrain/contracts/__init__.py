@@ -116,6 +116,7 @@ from edgetrain.contracts.records import Receipt as Receipt
 from edgetrain.contracts.records import Refusal as Refusal
 from edgetrain.contracts.records import ReportedRound as ReportedRound
 from edgetrain.contracts.records import RoundCost as RoundCost
+from edgetrain.contracts.records import RowResult as RowResult
 from edgetrain.contracts.records import RunPromotion as RunPromotion
 from edgetrain.contracts.records import RunRecord as RunRecord
 from edgetrain.contracts.records import RunRow as RunRow

@@ -109,6 +109,11 @@ def find_metric(name: str) -> Metric | None:
     return None if kind is None else Metric(name.replace("_", " ").capitalize(), kind.is_error, kind.is_share)
 
 
+def main_metric(names: Iterable[str]) -> str:
+    """Return the metric by which models are compared: the task's first; the loss if it has no other."""
+    return next((name for name in names if name != "loss"), "loss")
+
+
 def metric_of(name: str) -> Metric:
     """Return the metric of this name. One that is stored and not known here is a score."""
     return find_metric(name) or BASELINES.get(name) or Metric(name.replace("_", " ").capitalize())

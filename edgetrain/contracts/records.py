@@ -49,6 +49,14 @@ class RunPromotion(Contract):
         return f"version {version} was {'promoted' if self.is_promoted else 'not promoted'}: {self.why}"
 
 
+class RowResult(Contract):
+    """The main metric of a round, as every caller of the API may see it. `value` is None if the round has no metrics."""
+
+    round: RoundNumber
+    metric: str
+    value: float | None
+
+
 class RunRow(Contract):
     """The state table's row of a run: what `edgetrain runs list` shows."""
 
@@ -67,6 +75,9 @@ class RunRow(Contract):
     #: True if sites or devices report the metrics of each round's model, which they do in the next round.
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
     promotion: RunPromotion | None = optional("The decision about `model_version`, if the run has `promote`.")
+    #: Copies from the run's records, by which the list of runs is searched and sorted. Earlier versions wrote neither.
+    strategy: str | None = optional("The strategy's name.")
+    result: RowResult | None = optional("That of the last round that was measured.")
 
 
 class NumberFormat(Contract):

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Final
 
-from edgetrain.contracts import ClientKind, Refusal
-from edgetrain.history.redaction import expected_updates, redact_summary
+from edgetrain.contracts import ClientKind, Refusal, RowResult
+from edgetrain.history.redaction import expected_updates, public_result, redact_summary
 from edgetrain.history.rounds import RoundSummary, RunHistory, by_kind
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.fleet.tickets import TicketStore
@@ -39,6 +39,11 @@ class PublicHistory:
         """Return a round whose model is evaluated, or None. It reads neither the round's cohort nor its seal."""
         finished = self._history.evaluated(run_id, number)
         return None if finished is None else redact_summary(self.record(run_id), finished.summary)
+
+    def result(self, run_id: str, number: int) -> RowResult | None:
+        """Return the main metric of a round whose model is evaluated, or None."""
+        finished = self._history.evaluated(run_id, number)
+        return None if finished is None else public_result(self.record(run_id), finished.summary)
 
     def rows_to_read(self, run_id: str, number: int) -> int | None:
         """Return the number of the state table's rows that `in_progress` reads for functions; None before the clients are selected."""

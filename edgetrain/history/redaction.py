@@ -7,7 +7,8 @@ see what the second epsilon covers: who was drawn, and the work and time that fo
 from dataclasses import replace
 from typing import Final
 
-from edgetrain.contracts import ClientKind, DataIndex, RunRecord
+from edgetrain.contracts import ClientKind, DataIndex, RowResult, RunRecord
+from edgetrain.contracts.metrics import main_metric
 from edgetrain.federated.privacy.conditions import conditions_of_run
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.history.facts import Participation, RoundFacts, RunFacts
@@ -38,6 +39,13 @@ def redact_summary(run: RunRecord, summary: RoundSummary) -> RoundSummary:
         epsilon=summary.epsilon,
         model_privacy=summary.model_privacy,
     )
+
+
+def public_result(run: RunRecord, summary: RoundSummary) -> RowResult:
+    """Return the main metric of a round, among those that anyone may see."""
+    metrics = redact_summary(run, summary).metrics
+    name = main_metric(metrics)
+    return RowResult(round=summary.number, metric=name, value=metrics.get(name))
 
 
 def redact_round(run: RunRecord, facts: RoundFacts) -> RoundFacts:

@@ -18,8 +18,10 @@ from edgetrain.contracts import (
     ModelPointer,
     ModelPrivacy,
     RoundRequest,
+    RowResult,
     RunPosition,
     RunRecord,
+    RunRow,
 )
 from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.thresholds import Thresholds
@@ -30,6 +32,8 @@ from edgetrain.federated.bounds import kept_by_clients
 from edgetrain.federated.privacy.noisy_means import noisy_means
 from edgetrain.federated.privacy.origins import has_public_test, measured_clients
 from edgetrain.federated.strategies.client_sides import client_side_of
+from edgetrain.history.redaction import public_result
+from edgetrain.history.rounds import FinishedRound, RunHistory
 from edgetrain.rounds.budget import cost_of_round
 from edgetrain.rounds.position import position
 from edgetrain.rounds.reported_metrics import record_reported
@@ -76,20 +80,36 @@ def evaluate_model(
     record_reported(stores, run, request)
     key = keys.evaluated_round(run.run_id, request.round)
     try:
-        read_record(stores.runs, key, EvaluatedRound)
+        evaluated = read_record(stores.runs, key, EvaluatedRound)
     except ObjectNotFound:
         evaluated = _evaluate(stores, sessions, programs, run, request.round, clock, measure)
-        write_record(stores.runs, key, evaluated)
+        evaluated = write_record(stores.runs, key, evaluated)
         stores.measures.add("EvaluateModelRoundSeconds", evaluated.evaluated_at - evaluated.closed.started_at)
-    row = stores.state_table.change_run(
-        run.run_id, lambda row: row.model_copy(update={"rounds_done": max(row.rounds_done, request.round)})
-    )
+    result = _result(stores, run, request, evaluated)
+    row = stores.state_table.change_run(run.run_id, lambda row: _after_round(row, request.round, result))
     # A later repetition gives the same answer as the first attempt.
     position_after = position(stores, run, row.model_copy(update={"rounds_done": request.round}))
     if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
         _finish(stores, sessions, programs, run, request.round)
     due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": due})
+
+
+def _result(stores: RoundStores, run: RunRecord, request: RoundRequest, evaluated: EvaluatedRound) -> RowResult | None:
+    """Return the result of the newest round that has all its metrics. Sites and devices report those of a round in the next one."""
+    finished: FinishedRound | None = FinishedRound.of(evaluated)
+    if run.is_reported:
+        number = request.round if request.is_last else request.round - 1
+        history = RunHistory(stores.runs, stores.state_table, stores.tickets)
+        finished = history.evaluated(run.run_id, number) if number else None
+    return None if finished is None else public_result(run, finished.summary)
+
+
+def _after_round(row: RunRow, number: int, result: RowResult | None) -> RunRow:
+    """Return a run's row after a round. A late repetition of an earlier round does not change it."""
+    results = (one for one in (row.result, result) if one is not None)
+    newest = max(results, key=lambda one: one.round, default=None)
+    return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
 
 
 def _finish(stores: RoundStores, sessions: ClientSessions, programs: Programs, run: RunRecord, number: int) -> None:

@@ -137,7 +137,7 @@ def test_a_diverged_run_is_repeated_with_a_smaller_rate_and_compared(site: Site,
     differing = tab.get_by_role("table", name="Settings that differ").locator("tbody tr > *")
     expect(differing).to_have_text(["client.learning_rate", "100", "0.05"])
     names = tab.get_by_role("table", name="Runs").get_by_role("link")
-    tab.get_by_label("Name or task contains").fill("RATE-")
+    tab.get_by_label("Name, task, strategy or status").fill("RATE-")
     tab.keyboard.press("Enter")
     expect(tab.locator("#runs-place")).to_have_text("2 runs.")
     expect(names).to_have_text(["rate-small", "rate-huge"])

@@ -95,7 +95,7 @@ class RunList(Contract):
     total: int = Field(default=0, ge=0, description="Number of runs on all pages.")
     is_complete: bool = Field(
         default=True,
-        description="False if there was no time to read all results for `sort=result`. The others come last; ask again for them.",
+        description="False if there was no time to look at all runs for `search` or `sort=result`. Ask again for the others.",
     )
     differences: tuple[Difference, ...] = Field(
         default=(), description="With `ids`. Only administrators get the names of sites and clients."

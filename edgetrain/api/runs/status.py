@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -24,6 +24,8 @@ from edgetrain.stores.state_table import StateTable
 #: such requests a second in all.
 RUNNING_SECONDS: Final = 5
 ENDED_SECONDS: Final = 600
+#: After this time a search by status answers with the runs that it has looked at so far.
+ASKING_SECONDS: Final = 5
 
 
 class Runs:
@@ -43,6 +45,17 @@ class Runs:
     def settled(self, row: RunRow) -> RunState:
         """Return the status of a row's run."""
         return settled(self._state_table, self._describe, row)
+
+    def statuses(self, rows: Sequence[RunRow]) -> dict[str, Status]:
+        """Return the status of many runs, without reading a row again. Runs for whose executions there is no time are left out."""
+        found, began = dict[str, Status](), self._clock()
+        for row in rows:
+            if row.status != "RUNNING":
+                found[row.run_id] = row.status
+            elif self._clock() - began < ASKING_SECONDS:
+                execution = self._describe(row.execution_arn)
+                found[row.run_id] = "RUNNING" if execution is None else execution.status
+        return found
 
     def state(self, run_id: str) -> RunState:
         """Return the status of a run. For a run without a row, which is being started or was refused, look at its execution.

@@ -2,11 +2,11 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from functools import lru_cache
-from typing import Final
+from typing import Final, TypeVar
 
 from edgetrain import keys
 from edgetrain.api.http import utc
@@ -24,9 +24,10 @@ from edgetrain.api.runs.messages import (
     WatchedRound,
 )
 from edgetrain.api.runs.reasons import reason_of
+from edgetrain.api.runs.status import measured_rounds
 from edgetrain.api.runs.waiting import waiting_of
-from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RunRow, metric_of
-from edgetrain.contracts.metrics import means_words, noise_words
+from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow, metric_of
+from edgetrain.contracts.metrics import main_metric, means_words, noise_words
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.privacy.site_names import public_reason
@@ -36,6 +37,9 @@ from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.fleet.tickets import TicketStore
 from edgetrain.stores.state_table import StateTable
+
+Key = TypeVar("Key", bound=Hashable)
+Value = TypeVar("Value")
 
 #: Cache sizes of a warm function: finished rounds, and states of rounds in progress.
 FINISHED: Final = 4_096
@@ -65,8 +69,9 @@ class WatchedRounds:
         self._finished = lru_cache(FINISHED)(self._read)
         self._looked_at = lru_cache(LIVE)(self._look)
         self._privacy = lru_cache(RECORDS)(self._read_privacy)
-        #: Run -> a round and its result.
-        self._results: dict[str, tuple[int, RunResult | None]] = {}
+        #: What was read for rows that lack it: the result by run and round, and the strategy by run.
+        self._results: dict[tuple[str, int], RowResult | None] = {}
+        self._strategies: dict[str, str] = {}
 
     def described(self, entry: RunEntry, done: int) -> RunEntry:
         """Add what a run's record and its round `done` say to its entry. A run that is being started has no record yet."""
@@ -84,16 +89,25 @@ class WatchedRounds:
             }
         )
 
-    def results(self, done: Mapping[str, int]) -> dict[str, RunResult | None]:
-        """Return the results of runs after these rounds: those that are cached, and as many others as there is time to read."""
-        unread = [run for run in done.items() if run[0] not in self._results or self._results[run[0]][0] != run[1]]
-        began = self._clock()
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            while unread and self._clock() - began < READING_SECONDS:
-                some, unread = dict(unread[:AT_ONCE]), unread[AT_ONCE:]
-                for run_id, result in zip(some, pool.map(self._result, some, some.values()), strict=True):
-                    self._results[run_id] = some[run_id], result
-        return {run_id: self._results[run_id][1] for run_id in done.keys() - dict(unread).keys()}
+    def results(self, rows: Sequence[RunRow]) -> dict[str, RowResult | None]:
+        """Return the results of runs. If a row lacks its result, the round is read once; runs for which there is no time are left out."""
+        found, lacking = dict[str, RowResult | None](), list[tuple[str, int]]()
+        for row in rows:
+            done = measured_rounds(row)
+            if row.result is not None and row.result.round == done:
+                found[row.run_id] = row.result
+            elif done:
+                lacking.append((row.run_id, done))
+            else:
+                found[row.run_id] = None
+        read = self._in_time(self._results, lacking, lambda run: self._history.result(*run))
+        return found | {run_id: result for (run_id, _), result in read.items()}
+
+    def strategies(self, rows: Sequence[RunRow]) -> dict[str, str]:
+        """Return the strategies of runs. If a row lacks it, the record is read once; runs for which there is no time are left out."""
+        lacking = [row.run_id for row in rows if row.strategy is None]
+        read = self._in_time(self._strategies, lacking, self._strategy)
+        return {row.run_id: row.strategy for row in rows if row.strategy is not None} | read
 
     def differences(self, run_ids: Iterable[str], *, admin: bool) -> tuple[Difference, ...]:
         """Return the settings in which runs differ. Only administrators get the names of sites and clients."""
@@ -121,6 +135,24 @@ class WatchedRounds:
         if admin or live is None or live.waiting is None:
             return live
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
+
+    def _in_time(
+        self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]
+    ) -> dict[Key, Value]:
+        """Add as many of the `wanted` values to `known` as there is time to read, and return those of them that it has."""
+        unread, began = [key for key in wanted if key not in known], self._clock()
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            while unread and self._clock() - began < READING_SECONDS:
+                some, unread = unread[:AT_ONCE], unread[AT_ONCE:]
+                known.update(zip(some, pool.map(read, some), strict=True))
+        return {key: known[key] for key in wanted if key in known}
+
+    def _strategy(self, run_id: str) -> str:
+        """Return a run's strategy, or nothing if its record was deleted."""
+        try:
+            return self._history.record(run_id).input.strategy.name
+        except ObjectNotFound:
+            return ""
 
     def _result(self, run_id: str, done: int) -> RunResult | None:
         last = self._finished(run_id, done) if done else None
@@ -200,8 +232,8 @@ class WatchedRounds:
 
 
 def shown_of(metrics: Iterable[str], deviation: float | None = None, means: Collection[str] = ()) -> ShownMetric:
-    """Return the task's first metric; the loss if it has no other. Its title names the `deviation` of its noise, and `means`."""
-    name = next((metric for metric in metrics if metric != "loss"), "loss")
+    """Return the main metric. Its title names the `deviation` of its noise, and `means`."""
+    name = main_metric(metrics)
     metric = metric_of(name)
     return ShownMetric(
         name=name, **asdict(metric) | {"title": metric.title + noise_words(deviation) + means_words([name], means)}

@@ -9,6 +9,7 @@ from edgetrain import keys, limits
 from edgetrain.api.runs import watched_rounds
 from edgetrain.api.runs.messages import RunList, RunPrivacy, Waiting, WatchedRun
 from edgetrain.api.runs.reasons import OTHERS, UNKNOWN, reason_of
+from edgetrain.api.runs.status import ASKING_SECONDS
 from edgetrain.contracts import (
     ClosedRound,
     EvaluatedRound,
@@ -16,6 +17,8 @@ from edgetrain.contracts import (
     OpenRound,
     Receipt,
     Refusal,
+    RowResult,
+    RunRow,
     SiteJob,
     SiteOutcome,
     SiteResult,
@@ -32,6 +35,11 @@ from tests.unit.api.conftest import Answer, Api
 from tests.unit.fakes.federation import ARN, DIGEST, PlayedRun, names
 
 ADMIN = {"cognito:groups": "[reviewers admins]"}
+#: A row as it was stored before rows had a strategy and a result.
+EARLIER_ROW = (
+    '{"run_id":"earlier","task":"digits","status":"SUCCEEDED","execution_arn":"arn","created_at":"2026-01-01T03:04:05.000+00:00",'
+    '"rounds":1,"rounds_done":1,"model_version":1,"error":null,"cause":null,"earlier_executions":[]}'
+)
 
 
 def start(api: Api, run_id: str, *, day: int = 1, **fields: object) -> PlayedRun:
@@ -91,8 +99,62 @@ def test_the_list_is_searched_and_sorted(api: Api, query: str, expected: str) ->
     assert ([run.run_id for run in found.runs], found.total) == (expected.split(), len(expected.split()))
 
 
-def test_a_thousand_runs_cost_the_reads_of_one_page(api: Api) -> None:
-    """Only the order by result needs all runs. It reads each once, over several requests."""
+@pytest.mark.parametrize(
+    ("search", "expected"),
+    [
+        ("FedAdam", "d c"),
+        ("fedavg", "e b a"),
+        ("fed", ""),
+        ("running", "a"),
+        ("run", ""),
+        ("finished", "b"),
+        ("SUCCEEDED", "b"),
+        ("stopped", "c"),
+        ("failed", "e d"),
+        ("timed_out", "e"),
+    ],
+)
+def test_the_search_finds_a_whole_strategy_or_status(api: Api, search: str, expected: str) -> None:
+    start(api, "a", day=1)
+    start(api, "b", day=2).publish(0.5)
+    api.federation.executions.stop(start(api, "c", day=3, strategy={"name": "fedadam"}).arn, "by a test")
+    start(api, "d", day=4, strategy={"name": "fedadam"}).fail("QuorumNotReached", "too few")
+    api.federation.executions.end(start(api, "e", day=5).arn, "TIMED_OUT")
+    found = listed(api, f"?search={search}")
+    assert ([run.run_id for run in found.runs], found.is_complete) == (expected.split(), True)
+
+
+def test_a_search_by_status_asks_for_many_executions_over_several_requests(api: Api) -> None:
+    for number in range(30):
+        api.federation.executions.stop(start(api, f"run-{number}").arn, "by a test")
+
+    def slowly() -> None:
+        api.clock += ASKING_SECONDS / 20
+
+    api.federation.executions.on_look = slowly
+    answers = [listed(api, "?search=stopped") for _ in range(2)]
+    assert [(answer.total, answer.is_complete) for answer in answers] == [(20, False), (30, True)]
+
+
+def test_rows_with_a_strategy_and_a_result_are_searched_and_sorted_among_earlier_ones(api: Api) -> None:
+    """Only the records of the page are read, and those of the runs whose rows lack the last round's result."""
+    table = api.federation.state_table
+    for number in range(100):
+        start(api, run_id := f"run-{number:02d}").evaluated(1, number / 100, clients=1)
+        copies = {"strategy": "fedavg", "result": RowResult(round=1, metric="accuracy", value=number / 100)}
+        table.run_rows[run_id] = table.run(run_id).model_copy(update=copies)
+    start(api, "earlier").evaluated(1, 0.985)
+    table.run_rows["earlier"] = RunRow.model_validate_json(EARLIER_ROW)
+    PlayedRun(api.federation, "run-00", ARN, None).evaluated(2, 0.995)  # an earlier version has continued it
+    reads, get = set[str](), api.federation.runs.get
+    api.federation.runs.get = lambda key, **options: reads.add(key.split("/")[1]) or get(key, **options)
+    found = listed(api, "?sort=result&search=fedavg")
+    assert ([run.run_id for run in found.runs[:4]], found.total) == (["run-00", "run-99", "earlier", "run-98"], 101)
+    assert reads == {run.run_id for run in found.runs}
+
+
+def test_a_thousand_earlier_runs_cost_the_reads_of_one_page(api: Api) -> None:
+    """Their rows have no result, so the order by result reads each run once, over several requests."""
     for number in range(1000):
         start(api, f"run-{number:03d}").evaluated(1, (number * 7 % 1000) / 1000, clients=1)
     reads, get = list[str](), api.federation.runs.get

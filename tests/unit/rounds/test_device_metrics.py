@@ -394,3 +394,16 @@ def test_a_large_round_sums_a_sample_of_its_tallies(fleet: Mixed, monkeypatch: p
     ask(fleet, 1)
     answer(fleet, {"a": (9, 10), "b": (6, 10)})
     assert fleet.waiting.succeeded[-1] == "last"
+
+
+def test_the_row_has_the_result_of_the_last_model_that_devices_have_measured(fleet: Mixed) -> None:
+    start(fleet, min_clients=2)
+    play(fleet, 1)
+    assert fleet.stores.state_table.run(RUN).result is None
+    play(fleet, 2)
+    result = fleet.stores.state_table.run(RUN).result
+    assert (result.round, result.metric, result.value) == (1, "accuracy", pytest.approx(0.6))
+    ask(fleet, 2)
+    collect(fleet, 2)
+    result = fleet.stores.state_table.run(RUN).result
+    assert (result.round, result.value) == (2, None)

@@ -140,6 +140,16 @@ def test_a_program_with_a_template_gives_a_frozen_model(
     assert read_record(federation.stores.models, key, Manifest).files == manifest.files
 
 
+def test_the_row_has_the_strategy_and_the_last_result_also_after_a_late_repetition(federation: Federation) -> None:
+    federation.start(rounds=2, strategy={"name": "fedadam"})
+    federation.play(1)
+    federation.play(2)
+    federation.evaluate(1)
+    row, last = federation.state_table.run(RUN), federation.record(keys.evaluated_round(RUN, 2), EvaluatedRound)
+    assert row.strategy == "fedadam"
+    assert row.result.model_dump() == {"round": 2, "metric": "accuracy", "value": last.metrics["accuracy"]}
+
+
 def test_two_runs_get_two_versions(federation: Federation) -> None:
     federation.start(rounds=1)
     federation.play()

@@ -55,7 +55,7 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
     const focused = document.activeElement;
     table.show(page.members);
     comparison.element.hidden &&= page.members.length === 0;
-    setText(status, page.isComplete ? "" : "The order is not final yet: more results are being read.");
+    setText(status, page.isComplete ? "" : "The list is not final yet: more runs are being read.");
     setText(place, placeWords(pager));
     [back.hidden, forward.hidden] = [number === 1, page.next === null];
     if (focused instanceof HTMLElement && focused.hidden) {
@@ -85,7 +85,7 @@ export async function showRuns(screen: Screen, compared: readonly string[]): Pro
   const search = make(
     "form",
     { className: "search", role: "search" },
-    field("Name or task contains", words),
+    field("Name, task, strategy or status", words),
     field("Sort by", order),
     make("button", { type: "submit" }, "Search"),
   );
