@@ -4,7 +4,7 @@ import json
 import os
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Any, Final
 
@@ -20,7 +20,7 @@ from edgetrain.stores.central.endpoints import SageMakerEndpoints
 from edgetrain.stores.central.feedback import FeedbackStore
 from edgetrain.stores.central.incoming_pictures import S3PictureStore
 from edgetrain.stores.changes import ChangeStore
-from edgetrain.stores.executions import StepFunctionsExecutions
+from edgetrain.stores.executions import Execution, StepFunctionsExecutions
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.fleet.tickets import DynamoTickets
@@ -102,6 +102,11 @@ class Stores:
     def executions(self) -> StepFunctionsExecutions:
         machine = self.variable("STATE_MACHINE_ARN")
         return StepFunctionsExecutions(self.client("stepfunctions"), machine)
+
+    @cached_property
+    def describe_execution(self) -> Callable[[str], Execution | None]:
+        """Return a function that finds an execution by its ARN, for a function that does not know the state machine."""
+        return StepFunctionsExecutions(self.client("stepfunctions"), "").describe
 
     @cached_property
     def waiting(self) -> StepFunctionsTasks:

@@ -23,6 +23,8 @@ from edgetrain.cdk.training_job import CAUGHT, acknowledge_jobs, job_grants, job
 from edgetrain.contracts import JOB_FIELDS, TrainingInput
 from edgetrain.contracts.sample_inputs import sample_input
 
+#: The id of the state machine. The API's grant on its executions finds it in the generated name.
+CENTRAL_MACHINE: Final = "CentralTraining"
 STARTED: Final = {
     "execution_arn": "$$.Execution.Id",
     "execution_name": "$$.Execution.Name",
@@ -66,7 +68,7 @@ class CentralWorkflow(Construct):
         role = self._role(job_role)
         self.state_machine = sfn.StateMachine(
             self,
-            "CentralTraining",
+            CENTRAL_MACHINE,
             comment="Edgetrain: start this state machine for a central training on SageMaker, with an input such as "
             f"{json.dumps(sample_input(TrainingInput))}.",
             definition_body=sfn.DefinitionBody.from_chainable(self._definition()),

@@ -23,6 +23,7 @@ from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.targets import Target
 from edgetrain.support.grants import Access, Objects
 from edgetrain.support.key_patterns import INCOMING
+from stacks.constructs.central_workflow import CENTRAL_MACHINE
 from stacks.constructs.promotion_workflow import PromotionWorkflow
 from stacks.federated import FederatedStack
 from stacks.inference import Inference
@@ -119,11 +120,13 @@ class RouteFunctions:
 
     @cached_property
     def _machines(self) -> dict[str, tuple[str, str]]:
-        """Return each state machine's ARN, and a pattern for those of its executions."""
+        """Return each state machine's ARN, if this stack knows it, and a pattern for those of its executions."""
         own = self.promotion.state_machine
         machines = {
             "FederatedTraining": [output_of(self.federated, f"StateMachine{part}") for part in ("Arn", "Name")],
             "Promotion": [own.state_machine_arn, own.state_machine_name],
+            # A reference would make the API depend on that stack. The generated name contains the construct's id.
+            "CentralTraining": ["", f"*{CENTRAL_MACHINE}*"],
         }
         executions = partial(
             self.stack.format_arn, service="states", resource="execution", arn_format=ArnFormat.COLON_RESOURCE_NAME

@@ -286,6 +286,7 @@ GRANTS = {
     "ListTrainings": {
         *reads("Runs", *(f"trainings/*/{name}.json" for name in ("training", "scored", "outcome"))),
         "s3:ListBucket ${RunsBucket.Arn} trainings/*",
+        f"states:DescribeExecution {EXECUTIONS.replace('${StateMachineName}', '*CentralTraining*')}",
     },
     # It writes nothing, reads no example, and cannot ask the mask keeper.
     "PlanRun": {

@@ -44,7 +44,7 @@ class Function:
     endpoints: Literal["invokes"] | None = None
     #: Its actions on the executions of a state `machine`.
     executions: tuple[ExecutionAction, ...] = ()
-    machine: Literal["FederatedTraining", "Promotion"] = "FederatedTraining"
+    machine: Literal["FederatedTraining", "Promotion", "CentralTraining"] = "FederatedTraining"
     answers_rounds: bool = False
     #: Its actions with the publisher's key.
     publisher: tuple[Literal["GetPublicKey", "Sign"], ...] = ()

@@ -1,4 +1,4 @@
-"""Look up the status of runs for the API."""
+"""Look up the status of runs and of their executions for the API."""
 
 import json
 import time
@@ -28,6 +28,27 @@ ENDED_SECONDS: Final = 600
 ASKING_SECONDS: Final = 5
 
 
+class KnownExecutions:
+    """Remembers what `describe` has returned, so that callers who poll do not exhaust the quota of Step Functions."""
+
+    def __init__(self, describe: Callable[[str], Execution | None], clock: Callable[[], float] = time.time) -> None:
+        self._describe, self._clock = describe, clock
+        #: ARN -> the execution, and the time until which this entry is valid.
+        self._known: dict[str, tuple[Execution | None, float]] = {}
+
+    def describe(self, arn: str) -> Execution | None:
+        """Return the state of an execution without its input, or None if it is no longer known."""
+        execution, until = self._known.get(arn, (None, 0.0))
+        now = self._clock()
+        if now >= until:
+            execution = self._describe(arn)
+            running = execution is not None and execution.status == "RUNNING"
+            # Its input can be long, and no caller here needs it.
+            execution = execution and replace(execution, input=None)
+            self._known[arn] = execution, now + (RUNNING_SECONDS if running else ENDED_SECONDS)
+        return execution
+
+
 class Runs:
     """The runs of one deployment."""
 
@@ -35,8 +56,7 @@ class Runs:
         self, state_table: StateTable, executions: Executions, *, clock: Callable[[], float] = time.time
     ) -> None:
         self._state_table, self._executions, self._clock = state_table, executions, clock
-        #: ARN -> the execution, and the time until which this entry is valid.
-        self._known: dict[str, tuple[Execution | None, float]] = {}
+        self._describe = KnownExecutions(executions.describe, clock).describe
 
     def rows(self) -> list[RunRow]:
         """Return all rows, newest first."""
@@ -106,17 +126,6 @@ class Runs:
             error=((admin and state.cause) or reason_of(state.error)) if failed else None,
             has_diverged=admin and failed and RATE_ADVICE in (state.cause or ""),
         )
-
-    def _describe(self, arn: str) -> Execution | None:
-        execution, until = self._known.get(arn, (None, 0.0))
-        now = self._clock()
-        if now >= until:
-            execution = self._executions.describe(arn)
-            running = execution is not None and execution.status == "RUNNING"
-            # Its input can be long, and no caller here needs it.
-            execution = execution and replace(execution, input=None)
-            self._known[arn] = execution, now + (RUNNING_SECONDS if running else ENDED_SECONDS)
-        return execution
 
 
 def measured_rounds(row: RunRow) -> int:

@@ -1,5 +1,6 @@
 """`GET /trainings`: list the central trainings in pages, newest first. Only administrators may."""
 
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
 
@@ -8,19 +9,22 @@ from edgetrain.api.callers import check_admin
 from edgetrain.api.http import Request, Response, fresh, page_after, read_query
 from edgetrain.api.queries import TrainingsQuery
 from edgetrain.api.runs.messages import RunResult
+from edgetrain.api.runs.status import KnownExecutions
 from edgetrain.api.runs.watched_rounds import AT_ONCE, shown_of
 from edgetrain.api.trainings.messages import TrainingEntry, TrainingList
-from edgetrain.contracts import ScoredModel, TrainingOutcome, TrainingRecord
+from edgetrain.contracts import ScoredModel, TrainingRecord
 from edgetrain.detection.verdicts import verdict_of
 from edgetrain.stores.base import ObjectStore, find_record, read_record
-from edgetrain.stores.central.trainings import training_ids
+from edgetrain.stores.central.trainings import settled_training, training_ids
+from edgetrain.stores.executions import Execution
 
 
 class Trainings:
     """The central trainings of a deployment. Their records never change, so each is read once."""
 
-    def __init__(self, runs: ObjectStore) -> None:
+    def __init__(self, runs: ObjectStore, describe: Callable[[str], Execution | None]) -> None:
         self._runs, self._record = runs, cache(self._read)
+        self._describe = KnownExecutions(describe).describe
 
     def records(self, only: str | None) -> dict[str, TrainingRecord]:
         """Return the records by id, newest first: all, or `only` one."""
@@ -30,14 +34,14 @@ class Trainings:
 
     def entry(self, record: TrainingRecord, *, has_history: bool) -> TrainingEntry:
         """Return a training with its score and its outcome, as far as it has them."""
-        outcome = find_record(self._runs, keys.training_file(record.training_id, keys.OUTCOME_FILE), TrainingOutcome)
+        status, outcome = settled_training(self._runs, self._describe, record)
         scored = find_record(self._runs, keys.training_file(record.training_id, keys.SCORED_FILE), ScoredModel)
         metrics, live = ({}, {}) if scored is None else (scored.metrics, scored.live_metrics or {})
         shown = shown_of(metrics)
         return TrainingEntry(
             training_id=record.training_id,
             task=record.task,
-            status="UNFINISHED" if outcome is None else outcome.status,
+            status=status,
             started_at=record.created_at,
             version=None if outcome is None else outcome.version,
             why=None if outcome is None else outcome.why,

@@ -1,11 +1,12 @@
 """The API's responses about central trainings."""
 
-from typing import Any, Literal
+from typing import Any
 
 from pydantic import Field
 
 from edgetrain.api.runs.messages import RunResult
 from edgetrain.contracts import Contract, Identifier
+from edgetrain.contracts.executions import TrainingStatus
 from edgetrain.contracts.quality import Verdict
 
 
@@ -14,8 +15,8 @@ class TrainingEntry(Contract):
 
     training_id: Identifier
     task: Identifier
-    status: Literal["UNFINISHED", "PROMOTED", "REJECTED", "FAILED"] = Field(
-        description="`UNFINISHED`: it is running, or its execution was stopped."
+    status: TrainingStatus = Field(
+        description="`ABORTED`: it was stopped. `UNFINISHED`: it has no outcome, and AWS no longer knows its execution."
     )
     started_at: str = Field(description="UTC, ISO 8601.")
     version: int | None = Field(description="The published version.")

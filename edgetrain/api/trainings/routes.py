@@ -23,6 +23,8 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         function=Function(
             access=Access(runs=Objects(reads=TRAINING_RECORDS, lists=(f"{keys.TRAININGS_PREFIX}*",))),
             variables=(RUNS,),
+            executions=("DescribeExecution",),
+            machine="CentralTraining",
             rate=limits.OPERATOR_RATE,
             burst=limits.OPERATOR_BURST,
         ),

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from edgetrain import keys
 from edgetrain.checks.inputs import parse_as
-from edgetrain.contracts import ScoredModel, TrainingInput, TrainingOutcome, TrainingRecord
+from edgetrain.contracts import ScoredModel, TrainingInput, TrainingRecord
 from edgetrain.detection.verdicts import verdict_of
 from edgetrain.errors import DataNotFound, RunInputDiffers, TrainingNotFound
 from edgetrain.sdk.cloud.connection import Connection
@@ -19,7 +19,7 @@ from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary
 from edgetrain.sdk.runs.records import failure
 from edgetrain.stores.base import ObjectStore, find_record
-from edgetrain.stores.central.trainings import training_ids
+from edgetrain.stores.central.trainings import settled_training, training_ids
 from edgetrain.stores.executions import Execution, Executions, StepFunctionsExecutions
 from edgetrain.stores.s3 import S3ObjectStore
 
@@ -127,14 +127,14 @@ def read_training(trainings: Trainings, training_id: str, execution: Execution |
         raise TrainingNotFound(
             f"there is no central training {training_id!r}: `edgetrain trainings list` lists all trainings"
         )
-    execution = execution or trainings.executions.describe(record.execution_arn)
-    outcome = find_record(trainings.runs, keys.training_file(training_id, keys.OUTCOME_FILE), TrainingOutcome)
+    status, outcome = settled_training(
+        trainings.runs, lambda arn: execution or trainings.executions.describe(arn), record
+    )
     scored = find_record(trainings.runs, keys.training_file(training_id, keys.SCORED_FILE), ScoredModel)
-    running = execution is not None and execution.status == "RUNNING"
     return TrainingDocument(
         training_id=training_id,
         task=record.task,
-        status="RUNNING" if running and outcome is None else "FAILED" if outcome is None else outcome.status,
+        status="RUNNING" if status == "RUNNING" else "FAILED" if outcome is None else outcome.status,
         input=record.input,
         dataset_id=record.dataset_id,
         execution_arn=record.execution_arn,

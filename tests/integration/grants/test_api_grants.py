@@ -65,7 +65,7 @@ class Callers:
         try:
             self._ask_as_people(number)
             self._ask_about_models()
-            with stored_training(self.api.cloud.federation.runs):
+            with stored_training(self.api.cloud.federation.runs, has_outcome=False):
                 self._ask("ListTrainings", "GET", "/trainings", headers=self.operator)
             self._ask_in_a_round(self._ask_as_device(number), number)
             self._ask_as_site(number)

@@ -83,7 +83,7 @@ class Console:
         return {
             "GetRunDetails": partial(get_run_details, stores, stores.runs, self.costs, self.world.clock),
             "WriteRunReport": partial(write_run_report, stores, runs, stores.runs, DEADLINE, self.world.clock),
-            "ListTrainings": partial(list_trainings, Trainings(stores.runs)),
+            "ListTrainings": partial(list_trainings, Trainings(stores.runs, self.executions.describe)),
             "PlanRun": partial(plan_run, context, partial(estimate, stores, PLATFORM), lack),
             "GetPlanOptions": partial(get_plan_options, stores, self.sites),
             "ListModels": partial(list_models, catalogue, {"objects": 1}, cloud.devices, can_roll_out=self.signs),

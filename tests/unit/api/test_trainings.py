@@ -1,10 +1,13 @@
 """Central trainings for the console."""
 
+import pytest
+
 from edgetrain import keys, limits
 from edgetrain.contracts import TrainingRecord
 from edgetrain.stores.base import read_record, write_record
+from edgetrain.stores.executions import Execution
 from tests.unit.api.console import Console
-from tests.unit.reporting.trainings import HISTORY, ID, SCORES, begun, score
+from tests.unit.reporting.trainings import HISTORY, ID, SCORES, Trained, begun, score
 
 
 def test_a_training_from_its_start_to_its_promotion() -> None:
@@ -19,6 +22,26 @@ def test_a_training_from_its_start_to_its_promotion() -> None:
     assert (listed["result"]["value"], listed["live_value"]) == (SCORES["ap50"], 0.7)
     assert (listed["history"], alone) == ([], listed | {"history": list(HISTORY)})
     assert console.ask("GET", "/trainings?id=never").json["trainings"] == []
+
+
+def with_execution(trained: Trained, status: str) -> Console:
+    arn = read_record(trained.stores.runs, keys.training_file(ID, keys.TRAINING_FILE), TrainingRecord).execution_arn
+    console = Console(trained.stores)
+    console.executions.known[arn] = Execution(arn, status)
+    return console
+
+
+@pytest.mark.parametrize("status", ["RUNNING", "ABORTED", "TIMED_OUT", "FAILED"])
+def test_a_training_without_an_outcome_has_the_status_of_its_execution(status: str) -> None:
+    (found,) = with_execution(begun(), status).ask("GET", "/trainings").json["trainings"]
+    assert found["status"] == status
+
+
+def test_an_outcome_counts_even_if_it_is_recorded_during_the_request() -> None:
+    trained = begun()
+    console = with_execution(trained, "SUCCEEDED")
+    console.executions.on_look = lambda: trained.end("PROMOTED", version=2)
+    assert console.ask("GET", "/trainings").json["trainings"][0]["status"] == "PROMOTED"
 
 
 def test_the_newest_training_comes_first_and_a_page_leads_to_the_next() -> None:

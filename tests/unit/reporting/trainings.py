@@ -176,11 +176,12 @@ def promoted() -> Trained:
 
 
 @contextmanager
-def stored_training(runs: ObjectStore) -> Iterator[str]:
-    """Put the records of a promoted training into a bucket for a while, and return its id."""
+def stored_training(runs: ObjectStore, *, has_outcome: bool = True) -> Iterator[str]:
+    """Put the records of a promoted or an unfinished training into a bucket for a while, and return its id."""
     trained = begun()
     score(trained)
-    trained.end("PROMOTED", version=2)
+    if has_outcome:
+        trained.end("PROMOTED", version=2)
     for key in trained.stores.runs.keys(keys.TRAININGS_PREFIX):
         runs.put_once(key, trained.stores.runs.get(key))
     try:

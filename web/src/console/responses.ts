@@ -390,7 +390,7 @@ export type PlanOptions = Read<typeof PlanOptions>;
 export const TrainingEntry = record({
   training_id: anyText,
   task: anyText,
-  status: oneOf("UNFINISHED", "PROMOTED", "REJECTED", "FAILED"),
+  status: oneOf("RUNNING", "PROMOTED", "REJECTED", "FAILED", "ABORTED", "TIMED_OUT", "UNFINISHED"),
   started_at: anyText,
   version: optional(number),
   why: optional(anyText),

@@ -10,15 +10,23 @@ import { badge, card, code, type Figure, facts, figures, hint, link, type Tone, 
 import { request } from "./readers";
 import { type TrainingEntry as Training, TrainingList } from "./responses";
 import { resultCell } from "./runs/run_list";
-import { settingsOf } from "./runs/words";
+import { STATUSES as RUN_STATUSES, settingsOf } from "./runs/words";
 import type { Screen } from "./screen";
 import { type Column, Table } from "./table";
 
 const STATUSES: Readonly<Record<Training["status"], readonly [string, Tone]>> = {
-  UNFINISHED: ["unfinished", "busy"],
+  ...RUN_STATUSES,
+  UNFINISHED: ["unfinished", "odd"],
   PROMOTED: ["promoted", "good"],
   REJECTED: ["not promoted", "odd"],
-  FAILED: ["failed", "bad"],
+};
+/** What is known about a training that has recorded no outcome. */
+const WITHOUT_OUTCOME: Readonly<Partial<Record<Training["status"], string>>> = {
+  RUNNING: "Reload the page to see whether it has ended.",
+  ABORTED: "Its execution was stopped.",
+  TIMED_OUT: "Its execution exceeded its time limit.",
+  FAILED: "Its execution failed before it could record the reason.",
+  UNFINISHED: "It has recorded no outcome, and its execution is not known.",
 };
 /** The parts of the data, by the beginnings of their metrics' names. */
 const PARTS = [
@@ -76,7 +84,7 @@ export async function showTraining(screen: Screen, id: string): Promise<void> {
     shown.length > 0 && figures(shown),
     card(
       "Status",
-      make("p", { id: "training-status" }, badge(...STATUSES[status]), " ", why ?? "It is running, or it was stopped."),
+      make("p", { id: "training-status" }, badge(...STATUSES[status]), " ", why ?? WITHOUT_OUTCOME[status] ?? ""),
       hint("To write its report: ", code(`edgetrain report ${id}`)),
     ),
     verdict !== null && card(VERDICT_TITLE, ...verdictParagraphs(verdict)),
