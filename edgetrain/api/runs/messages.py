@@ -64,7 +64,7 @@ class RunEntry(Contract):
     has_diverged: bool = Field(
         default=False,
         exclude_if=lambda has_diverged: not has_diverged,
-        description="For administrators: true if it failed because numbers grew too large. Otherwise left out.",
+        description="For administrators, in `GET /runs/{run}`: true if it failed because numbers grew too large. Otherwise left out.",
     )
     strategy: str | None = Field(default=None, description="Null while the run is being started, or if it was refused.")
     is_masked: bool = Field(default=False, description="True with secure aggregation.")

@@ -13,7 +13,6 @@ from edgetrain.api.runs.reasons import reason_of
 from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
-from edgetrain.contracts.tasks import RATE_ADVICE
 from edgetrain.errors import InvalidRunInput, RequestRefused, RunNotFound
 from edgetrain.federated.privacy.site_names import public_audience
 from edgetrain.stores.executions import Execution, Executions
@@ -124,7 +123,6 @@ class Runs:
             model_version=row.model_version,
             promotion=promotion,
             error=((admin and state.cause) or reason_of(state.error)) if failed else None,
-            has_diverged=admin and failed and RATE_ADVICE in (state.cause or ""),
         )
 
 

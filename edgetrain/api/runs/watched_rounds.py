@@ -28,7 +28,9 @@ from edgetrain.api.runs.status import measured_rounds
 from edgetrain.api.runs.waiting import waiting_of
 from edgetrain.contracts import PeerMasks, Refusal, ReportedRound, RowResult, RunRow, metric_of
 from edgetrain.contracts.metrics import main_metric, means_words, noise_words
-from edgetrain.errors import ObjectNotFound
+from edgetrain.contracts.records import is_remote
+from edgetrain.contracts.run_input import CAUSED_BY_DATA
+from edgetrain.errors import ModelDiverged, ObjectNotFound, QuorumNotReached
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.privacy.site_names import public_reason
 from edgetrain.history.public import RECORDS, PublicHistory
@@ -36,6 +38,7 @@ from edgetrain.reporting.differences import differences
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.fleet.tickets import TicketStore
+from edgetrain.stores.run_history import RunState
 from edgetrain.stores.state_table import StateTable
 
 Key = TypeVar("Key", bound=Hashable)
@@ -135,6 +138,17 @@ class WatchedRounds:
         if admin or live is None or live.waiting is None:
             return live
         return live.model_copy(update={"waiting": live.waiting.model_copy(update={"sites": ()})})
+
+    def has_diverged(self, state: RunState) -> bool:
+        """Return whether a run has failed because the numbers of its model, or of its functions' updates, grew too large.
+
+        Devices and sites can send any numbers, so their updates are no evidence. A private round shows no refusals.
+        """
+        if state.error != QuorumNotReached.__name__:
+            return state.error == ModelDiverged.__name__
+        failed = self._history.in_progress(state.row.run_id, state.row.rounds_done + 1)
+        refused = () if failed is None else failed.refused
+        return any(one.error in CAUSED_BY_DATA and not is_remote(one.kind) for one in refused)
 
     def _in_time(
         self, known: dict[Key, Value], wanted: Sequence[Key], read: Callable[[Key], Value]

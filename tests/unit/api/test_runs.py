@@ -25,7 +25,6 @@ from edgetrain.contracts import (
     SiteTerms,
     TicketRow,
 )
-from edgetrain.contracts.tasks import RATE_ADVICE
 from edgetrain.history.redaction import LEFT_OUT
 from edgetrain.stores.base import read_record
 from edgetrain.stores.executions import Execution
@@ -198,11 +197,30 @@ def test_differences_name_clients_only_to_administrators_and_never_private_data(
     assert (values["sites"], values["data"]["private"]) == ({"sites": "2 sites"}, LEFT_OUT)
 
 
-def test_administrators_learn_that_a_run_has_diverged(api: Api) -> None:
-    start(api, "huge").fail("ModelDiverged", f"the loss is nan{RATE_ADVICE}")
-    start(api, "few").fail("QuorumNotReached", "round 3: 7 updates")
-    assert [watched(api, name, **ADMIN).run.has_diverged for name in ("huge", "few")] == [True, False]
-    assert not watched(api, "huge").run.has_diverged
+@pytest.mark.parametrize(
+    ("error", "refusal", "expected"),
+    [
+        ("ModelDiverged", None, True),
+        ("QuorumNotReached", {"error": "UpdateNotFinite"}, True),
+        ("QuorumNotReached", {"error": "UpdateOutOfBounds"}, True),
+        ("QuorumNotReached", {"error": "UpdateNormExceeded"}, True),
+        ("QuorumNotReached", {"error": "UpdateNotFinite", "kind": "device"}, False),
+        ("QuorumNotReached", {"error": "UpdateLate"}, False),
+        ("QuorumNotReached", None, False),
+        ("DataInvalid", {"error": "UpdateNotFinite"}, False),
+    ],
+)
+@pytest.mark.parametrize("cause", ["in other words", "a smaller learning rate may help"])
+def test_administrators_learn_that_a_run_has_diverged_whatever_its_message(
+    api: Api, error: str, refusal: dict | None, expected: bool, cause: str
+) -> None:
+    run = start(api, "one")
+    run.evaluated(1, 0.5, refused=1)
+    run.cohort(2)
+    if refusal is not None:
+        api.federation.state_table.put_refusal(run.refuse(2, "client-000").model_copy(update=refusal))
+    run.fail(error, f"round 2 ({cause})")
+    assert (watched(api, "one", **ADMIN).run.has_diverged, watched(api, "one").run.has_diverged) == (expected, False)
 
 
 def test_how_a_run_stands(api: Api) -> None:
