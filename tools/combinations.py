@@ -1,18 +1,19 @@
-"""Write the table of what a run cannot combine into docs/reference/run-input.md: `python -m tools.combinations`."""
+"""Write the tables of what a run cannot combine or use into docs/reference/run-input.md: `python -m tools.combinations`."""
 
 from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from edgetrain.checks.combinations import CONFLICTS
+from edgetrain.checks.combinations import CONFLICTS, UNUSED
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "run-input.md"
 
 
 def main() -> None:
-    """Write the table into the page."""
+    """Write the tables into the page."""
     pages.put(PAGE, table(), "combinations")
+    pages.put(PAGE, unused_table(), "unused")
 
 
 def table() -> str:
@@ -21,6 +22,12 @@ def table() -> str:
     for (first, why), conflicts in groupby(CONFLICTS, lambda conflict: (conflict.first.name, conflict.why)):
         rows.append(f"| {first} | {'; '.join(conflict.second.name for conflict in conflicts)} | {why} |")
     return "\n".join(rows)
+
+
+def unused_table() -> str:
+    """Return a row for each field that some runs accept and do not use."""
+    rows = (f"| `{unused.field}` | {unused.within.name} | {unused.why} |" for unused in UNUSED)
+    return "\n".join(["| field | has no effect in | because |", "| --- | --- | --- |", *rows])
 
 
 if __name__ == "__main__":

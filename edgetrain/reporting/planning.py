@@ -11,6 +11,7 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys, limits
+from edgetrain.checks.combinations import Draft, notes_on_unused
 from edgetrain.checks.run import PlannedRun
 from edgetrain.contracts import ClientSettings, FileEntry, ProgramPointer, RunInput, RunRecord, TaskSpec
 from edgetrain.contracts.estimates import PlanDocument
@@ -171,6 +172,11 @@ def estimate(stores: Stores, platform: Platform, planned: PlannedRun) -> PlanDoc
     arrays = len(state_names(get_strategy(wanted.strategy, code=checked.strategy_code)))
     rounds_of_plan = _rounds(wanted, work, expected, arrays, platform)
     lines = lines_of(rounds_of_plan, wanted, a_model)
+    warnings = (
+        (*capacity_warnings(wanted, training, capacity), *_warnings(wanted, work))
+        if wanted.functions
+        else (_without_functions(wanted),)
+    )
     return PlanDocument(
         task=wanted.task,
         rounds=wanted.rounds,
@@ -190,9 +196,7 @@ def estimate(stores: Stores, platform: Platform, planned: PlannedRun) -> PlanDoc
         site_needs=checked.site_needs,
         round_timeout_seconds=wanted.round_timeout_seconds,
         concurrency_quota=capacity.quota,
-        warnings=(*capacity_warnings(wanted, training, capacity), *_warnings(wanted, work))
-        if wanted.functions
-        else (_without_functions(wanted),),
+        warnings=(*warnings, *notes_on_unused(Draft(wanted, "deployment"))),
     )
 
 

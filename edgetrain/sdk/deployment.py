@@ -319,6 +319,7 @@ class Deployment:
             PrivacyBudgetSpent: The budgets of its sites have no room for the run.
             TaskNotFound: The task does not exist.
         """
+        from edgetrain.checks.combinations import Draft, notes_on_unused
         from edgetrain.sdk.data.importing import note_model
         from edgetrain.sdk.runs.inputs import compose
         from edgetrain.sdk.runs.planning import site_needs
@@ -335,7 +336,7 @@ class Deployment:
         federation = session.federation
         complete = complete_input(federation, wanted, lambda: session.task(wanted.task))
         check_reachable(session, complete, require_enrolled=require_enrolled)
-        for sentence in site_needs(federation, complete):
+        for sentence in (*notes_on_unused(Draft(wanted.parsed, "deployment")), *site_needs(federation, complete)):
             session.reporter.note(sentence)
         if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:  # it has figures of the data
             note_model(federation, complete["task"], session.reporter.note)

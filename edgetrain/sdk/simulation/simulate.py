@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Literal, Never, Unpack, cast
 
 from edgetrain import keys
-from edgetrain.checks.combinations import Draft, check_combinations
+from edgetrain.checks.combinations import Draft, check_combinations, notes_on_unused
 from edgetrain.checks.run_options import OtherRunOptions
 from edgetrain.contracts import EvaluatedRound
 from edgetrain.errors import UsageError
@@ -120,7 +120,10 @@ def simulate(
     reporter = reporter_of(progress) if say is None else Notes(say)
     run_options = {**options, "seed": seed, "strategy": strategy}
     # What needs no task is refused before the task is built. StartRun checks the rest.
-    check_combinations(Draft(compose("checked", run_options, metric="loss").parsed, "simulation"))
+    draft = Draft(compose("checked", run_options, metric="loss").parsed, "simulation")
+    check_combinations(draft)
+    for note in notes_on_unused(draft):
+        reporter.note(note)
     kept = None if folder is None else _empty_folder(from_home(folder))
     if processes is not None and (not isinstance(processes, int) or processes < 1):
         raise UsageError(f"processes is {processes!r}: expected a whole number from 1, such as processes=2")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from edgetrain.checks.combinations import CONFLICTS, Draft, check_combinations
+from edgetrain.checks.combinations import CONFLICTS, Draft, check_combinations, notes_on_unused
 from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import ClientHalf, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec
@@ -93,3 +93,27 @@ def test_the_page_has_the_current_table() -> None:
     assert pages.standing(combinations.PAGE, "combinations") == combinations.table(), (
         "run: python -m tools.combinations"
     )
+
+
+OF_DEVICES = {"device_wait_seconds": 60, "max_device_examples": 5, "over_select": 2}
+OF_FUNCTIONS = {"round_timeout_seconds": 30, "max_concurrency": 2, "rounds_per_execution": 5}
+
+
+@pytest.mark.parametrize(
+    ("fields", "place", "named"),
+    [
+        (OF_DEVICES | OF_FUNCTIONS, "simulation", [*OF_DEVICES, *OF_FUNCTIONS]),
+        (OF_DEVICES | OF_FUNCTIONS, "deployment", [*OF_DEVICES]),
+        (OF_DEVICES | DEVICES, "deployment", []),
+        (OF_DEVICES | SITES, "deployment", ["over_select"]),
+        (SITES, "deployment", []),
+        ({"clients_per_round": 5000}, "simulation", []),
+        (parse_input({"task": "toy"}).model_dump(mode="json"), "simulation", []),
+    ],
+)
+def test_a_setting_without_an_effect_is_named(fields: dict, place: str, named: list[str]) -> None:
+    assert [note.split()[0] for note in notes_on_unused(draft(fields, place=place))] == named
+
+
+def test_the_manual_lists_the_settings_without_an_effect() -> None:
+    assert combinations.unused_table() in combinations.PAGE.read_text(encoding="utf-8")

@@ -70,6 +70,12 @@ def test_options_of_the_step_reach_their_fields(edgetrain_, succeeding):
     }
 
 
+def test_an_option_for_devices_is_named_in_a_run_without_them(edgetrain_, succeeding):
+    outcome = edgetrain_("federate", "--task", "digits", "--device-wait", "60")
+    assert (outcome.code, only_input(succeeding)["device_wait_seconds"]) == (0, 60)
+    assert "device_wait_seconds (--device-wait) has no effect" in outcome.stderr
+
+
 def test_every_option_reaches_its_field(edgetrain_, succeeding):
     words = "--rounds 3 --clients-per-round 5 --strategy fedavg --server-learning-rate 0.5 --weighting uniform --target loss=0.2"
     words += " --seed 9 --run-id r --epochs 2 --batch-size 8 --learning-rate 0.05 --min-clients 4 --round-timeout 60"

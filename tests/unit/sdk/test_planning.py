@@ -157,3 +157,9 @@ def test_a_plan_says_that_it_leaves_out_devices(monkeypatch: pytest.MonkeyPatch,
     assert plan(deployed(world), wanted).warnings == (
         "The estimate leaves out devices and browsers. Each round may wait up to 90 seconds for them.",
     )
+
+
+def test_a_plan_names_a_setting_without_an_effect(monkeypatch: pytest.MonkeyPatch, world: Ticking) -> None:
+    monkeypatch.setattr(planning, "_measured", lambda *_: 0.0)
+    (warning,) = plan(deployed(world), {"task": "toy", "device_wait_seconds": 90}).warnings
+    assert warning.startswith("device_wait_seconds (--device-wait) has no effect")

@@ -148,3 +148,13 @@ def test_a_personalised_run_has_each_clients_own_model_beside_the_global_one(tmp
     assert "--local-layers logits" in found.report
     with pytest.raises(UsageError, match="has no client 'nobody'"):
         found.for_client("nobody")
+
+
+def test_an_option_without_an_effect_is_named_and_the_run_continues():
+    notes = []
+    found = edgetrain.simulate(
+        "digits", data=DATA, say=notes.append, device_wait_seconds=60, max_concurrency=2, **INPUT | {"rounds": 1}
+    )
+    named = [note.partition(" has no effect")[0] for note in notes if " has no effect" in note]
+    assert named == ["device_wait_seconds (--device-wait)", "max_concurrency (--max-concurrency)"]
+    assert found.run.status == "SUCCEEDED"
