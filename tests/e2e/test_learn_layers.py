@@ -11,14 +11,24 @@ from edgetrain.contracts import ClientSettings, NumberFormat, RoundTerms
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded
+from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded, deep
 from tests.unit.tasks.compiler.differentiating.recurrent_table import LOOPED
 from tests.unit.tasks.networks import exported_of
 
 pytestmark = pytest.mark.slow
 
-#: Recurrent layers in one loop and in nested ones, attention, layer and batch normalisation, random numbers, and weight constraints.
-SAMPLE = ("recurrent", "stacked cells", "attention", "normalised", "normalised by batches", "dropped out", "bounded")
+#: Recurrent layers in one loop and in nested ones, attention, layer and batch normalisation, random numbers, weight constraints, and a
+#: deep network, whose signatures share their operators.
+SAMPLE = (
+    "recurrent",
+    "stacked cells",
+    "attention",
+    "normalised",
+    "normalised by batches",
+    "dropped out",
+    "bounded",
+    "deep",
+)
 SEED, ROUND, CLIENT, EXAMPLES = 7, 3, "browser-0f", 21
 SETTINGS = ClientSettings(epochs=1, batch_size=8, learning_rate=0.1)
 #: Sends a job to the worker as the page does, and returns the update.
@@ -72,7 +82,7 @@ def ticket() -> dict:
 
 @pytest.mark.parametrize("case", SAMPLE)
 def test_a_browser_trains_layers_as_python_does(case, worker, visit):
-    made = exported_of(case, {**TRAINED, **RANDOM, **LOOPED, "bounded": bounded}[case])
+    made = exported_of(case, {**TRAINED, **RANDOM, **LOOPED, "bounded": bounded, "deep": deep}[case])
     rng, base = np.random.default_rng(2), made.weights
     x = rng.uniform(0, 1, (EXAMPLES, *made.spec.x.shape)).astype(np.float32)
     y = rng.integers(0, CLASSES, EXAMPLES)

@@ -4,6 +4,8 @@ from typing import Any
 
 from keras import Input, Model, Sequential, activations, constraints, layers
 
+from edgetrain.tasks.compiler.differentiating.normalizing import DEEP
+
 CLASSES = 4
 IMAGE, SERIES, VECTOR = (8, 9, 3), (6, 5), (7,)
 #: For recurrent layers: a first step, one between others, and a last one.
@@ -80,6 +82,12 @@ def bounded() -> Any:
         layers.Dense(5, kernel_constraint=constraints.MinMaxNorm(0.5, 1.0), bias_constraint=constraints.MaxNorm(0.2)),
         layers.Dense(5, kernel_constraint="unit_norm"),
     )
+
+
+def deep() -> Any:
+    """Return a network with enough batch normalisations to be written out as a deep one, and a stride that skips pixels."""
+    pairs = ((layers.BatchNormalization(), layers.Activation("tanh")) for _ in range(DEEP))
+    return row(IMAGE, *(layer for pair in pairs for layer in pair), layers.Conv2D(3, 1, strides=2))
 
 
 TRAINED: dict[str, Any] = {
