@@ -49,7 +49,7 @@ def main() -> None:
     """Print the table. With `--write`, the page gets each row as soon as it is measured."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", default=NAMES, help="functions of `keras.applications`")
-    parser.add_argument("--side", type=int, default=96, help="of the pictures, in pixels")
+    parser.add_argument("--side", type=int, default=96, help="of the images, in pixels")
     add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     table = Table("applications", *HEAD, order=NAMES)
