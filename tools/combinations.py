@@ -4,7 +4,8 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from edgetrain.checks.combinations import CONFLICTS, UNUSED
+from edgetrain.checks.combinations import CONFLICTS
+from edgetrain.checks.unused import UNUSED
 from tools import pages
 
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "run-input.md"

@@ -117,7 +117,7 @@ def _class_members(found: griffe.Class, level: int) -> Iterator[str]:
 
 
 def _is_declared(attribute: griffe.Attribute) -> bool:
-    """Return whether an attribute stands in the body of its class, and is not only assigned by a method."""
+    """Return whether an attribute is declared in the body of its class, and is not only assigned by a method."""
     return "property" in attribute.labels or not attribute.lines[0].lstrip().startswith("self.")
 
 

@@ -98,7 +98,7 @@ class RunQuality(Contract):
 
 
 class Verdict(Document):
-    """How good a detector is, in words (docs/central.md#how-good-a-version-is)."""
+    """A description of a detector's quality in words (docs/central.md#how-good-a-version-is)."""
 
     is_poor: bool
     summary: str = Field(description="What its threshold gives, and on which images.")

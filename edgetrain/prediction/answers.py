@@ -97,7 +97,7 @@ def with_both_classes(kind: Kind, given: npt.NDArray[Any]) -> Float64:
 
 
 def best_scores(detections: Sequence[Sequence[Detection]], classes: int) -> Float64:
-    """Return the score of each class's best object in each image; 0 if there is none."""
+    """Return the score of each class's best object in each image, or 0 if the image has no object of that class."""
     scores = np.zeros((len(detections), classes))
     for row, found in zip(scores, detections, strict=True):
         for one in found:

@@ -11,8 +11,9 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain import keys, limits
-from edgetrain.checks.combinations import Draft, notes_on_unused
+from edgetrain.checks.combinations import Draft
 from edgetrain.checks.run import PlannedRun
+from edgetrain.checks.unused import notes_on_unused
 from edgetrain.contracts import ClientSettings, FileEntry, ProgramPointer, RunInput, RunRecord, TaskSpec
 from edgetrain.contracts.estimates import PlanDocument
 from edgetrain.errors import UsageError

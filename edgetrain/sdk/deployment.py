@@ -319,7 +319,8 @@ class Deployment:
             PrivacyBudgetSpent: The budgets of its sites have no room for the run.
             TaskNotFound: The task does not exist.
         """
-        from edgetrain.checks.combinations import Draft, notes_on_unused
+        from edgetrain.checks.combinations import Draft
+        from edgetrain.checks.unused import notes_on_unused
         from edgetrain.sdk.data.importing import note_model
         from edgetrain.sdk.runs.inputs import compose
         from edgetrain.sdk.runs.planning import site_needs

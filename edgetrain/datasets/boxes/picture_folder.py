@@ -65,7 +65,7 @@ class PictureFolder:
         return None if found is None else self._folder / found[0]
 
     def folder_of(self, path: str) -> str:
-        """Return the first folder of a path that not all images share; an empty string if there is none."""
+        """Return the first folder of a path below those that all images share, or an empty string if the path has no such folder."""
         first, *more = path[len(self._below) :].lstrip("/").split("/")
         return first if more else ""
 

@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import Any, Literal, Never, Unpack, cast
 
 from edgetrain import keys
-from edgetrain.checks.combinations import Draft, check_combinations, notes_on_unused
+from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.checks.run_options import OtherRunOptions
+from edgetrain.checks.unused import notes_on_unused
 from edgetrain.contracts import EvaluatedRound
 from edgetrain.errors import UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers

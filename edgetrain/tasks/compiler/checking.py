@@ -114,8 +114,8 @@ def _agrees_on_repeats(
 ) -> bool:
     """Return whether Keras's results for `count` examples are the program's, also for a full batch of their repeats in random order.
 
-    Repeats change no mean, and so neither a batch's statistics nor its gradient. A difference may only be due to a model that sums over
-    its batch, so the caller decides with the full batch.
+    Repeats change no mean, and so neither a batch's statistics nor its gradient. But a correct model that sums over its batch can
+    differ here, so after a difference the caller compares a full batch.
     """
     few, repeats = examples.first(count), np.random.default_rng(SEED).permutation(len(examples.x)) % count
     try:

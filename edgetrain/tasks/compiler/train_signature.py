@@ -19,7 +19,7 @@ OFFSET_BYTES: Final = 4
 
 
 def with_train(file: bytes) -> bytes:
-    """Return the file with the signature `train`. It must have no loops, because two subgraphs cannot share a loop's state."""
+    """Return the file with the signature `train`. It is meant for files without loops, whose bodies both subgraphs would share."""
     old, front = schema.Model.GetRootAs(file, 0), _Front(file)
     defined = _all(old.SignatureDefs, old.SignatureDefsLength())
     step = next(one for one in defined if one.SignatureKey().decode() == signatures.GRADIENTS)

@@ -2,8 +2,9 @@
 
 import pytest
 
-from edgetrain.checks.combinations import CONFLICTS, Draft, check_combinations, notes_on_unused
+from edgetrain.checks.combinations import CONFLICTS, Draft, check_combinations
 from edgetrain.checks.inputs import parse_input
+from edgetrain.checks.unused import notes_on_unused
 from edgetrain.contracts import ClientHalf, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import EdgetrainError

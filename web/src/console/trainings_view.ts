@@ -61,7 +61,7 @@ export async function showTrainings(screen: Screen): Promise<void> {
   const about = "A central training uses all imported data on one machine. Start one with ";
   screen.show(
     make("p", { className: "lead" }, about, code("edgetrain train"), "."),
-    card("All trainings", loaded.trainings.length === 0 && hint("There are none yet."), table.element, older),
+    card("All trainings", loaded.trainings.length === 0 && hint("There are no trainings yet."), table.element, older),
   );
 }
 

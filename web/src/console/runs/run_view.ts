@@ -194,7 +194,7 @@ class RunView {
     }
   }
 
-  /** Open the report as it stands. Browsers allow a new tab only at once after a click, so that comes first. */
+  /** Open the run's current report. Browsers allow a new tab only directly after a click, so the tab is opened first. */
   async #openReport(): Promise<void> {
     const tab = open();
     if (tab !== null) {

@@ -47,7 +47,7 @@ export class Runs {
     return this.#request(path`/runs/${run}/details`, responses.RunDetails);
   }
 
-  /** Have the report of a run written as it stands, and return its URL. */
+  /** Request a report of the run's current state, and return its URL. */
   async report(run: string): Promise<string> {
     const kinds = { ...KINDS, too_slow: "report-too-long" } as const;
     return (await request(this.api, path`/runs/${run}/report`, responses.ReportLink, postRequest({}), kinds)).url;
