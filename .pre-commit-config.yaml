@@ -14,6 +14,6 @@ repos:
         types_or: [python, pyi]
       - id: tree
         name: no addresses, machine paths or unsafe formats in the tree
-        entry: .venv/bin/python -m pytest -q tests/unit/test_tree.py
+        entry: .venv/bin/python -m pytest -q tests/unit/project/test_tree.py
         language: system
         pass_filenames: false

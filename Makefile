@@ -201,17 +201,13 @@ test-lowest: $(INSTALLED) ## install the wheel with the lowest versions that pyp
 test-aws: $(INSTALLED) ## test in your AWS account: deploy, test, delete everything (asks first; ARGS='--help')
 	$(BIN)/python -m tests.account $(ARGS)
 
-.PHONY: snapshots
-snapshots: $(PACKAGES) $(NPM) ## update the templates' snapshots (then review the difference)
-	$(BIN)/python -m pytest tests/infrastructure/test_snapshots.py --rewrite-snapshots
+.PHONY: generate
+generate: $(PACKAGES) $(NPM) ## rewrite all generated files: reference pages, the API's description, snapshots of templates, golden vectors
+	$(BIN)/python -m tools.generate
 
 .PHONY: docs
 docs: $(PACKAGES) ## build the manual as a site with search and the Python reference (build/site); a broken link fails
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
-
-.PHONY: postman
-postman: $(PACKAGES) $(NPM) ## update docs/postman_collection.json from docs/openapi.json
-	$(BIN)/python -m tools.postman
 
 .PHONY: lint
 lint: $(INSTALLED) ## check everything: ruff, mypy, import rules; biome and tsc for the web app; cfn-lint and a validator for templates
@@ -220,7 +216,7 @@ lint: $(INSTALLED) ## check everything: ruff, mypy, import rules; biome and tsc 
 	$(BIN)/lint-imports --no-logo --no-cache
 	$(BIN)/mypy
 	$(WEB) run check
-	$(BIN)/python -m tests.infrastructure.lint
+	$(BIN)/python -m tests.helpers.templates.lint
 
 .PHONY: lint-ci
 lint-ci: ## check the GitHub workflow with actionlint, and the scripts in .ci/ with ShellCheck

@@ -1,4 +1,4 @@
-"""Estimate the cost on AWS of a fleet's polls: `python -m benchmarks.fleet_price [--devices 100000] [--json] [--write]`.
+"""Estimate the cost on AWS of a fleet's polls: `python -m benchmarks.fleet_price [--devices 100000] [--json]`.
 
 No cloud is needed: list prices (`edgetrain/reporting/prices.py`) are multiplied by what the requests use. The result is compared with a
 fleet whose devices ask every 30 seconds, as in a small fleet. The functions' durations and the size of their logs are assumptions, which
@@ -101,17 +101,18 @@ def table() -> str:
     return "\n".join(lines)
 
 
+def write() -> None:
+    """Write the table into the manual."""
+    pages.put(PAGE, table(), "fleet price")
+
+
 def main() -> None:
     """Read the arguments, calculate, and print."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--devices", type=int, default=100_000)
     parser.add_argument("--detectors", action="store_true", help="the devices run a detector, and do not train")
     parser.add_argument("--json", action="store_true", help="one JSON document on standard output")
-    parser.add_argument("--write", action="store_true", help="write the table of docs/devices.md")
     arguments = parser.parse_args()
-    if arguments.write:
-        pages.put(PAGE, table(), "fleet price")
-        return
     devices, trains = arguments.devices, not arguments.detectors
     requested = month(devices, paced_seconds(devices, trains=trains), trains=trains)
     often = month(devices, limits.IDLE_PAUSE_SECONDS, trains=trains)

@@ -1,7 +1,4 @@
-"""Clean notebooks before they are committed: remove outputs, execution counts and everything else that depends on one machine.
-
-python -m notebooks.strip: clean all notebooks in this folder.
-"""
+"""Clean notebooks before they are committed: remove outputs, execution counts and everything else that depends on one machine."""
 
 from pathlib import Path
 from typing import Final
@@ -24,13 +21,9 @@ def stripped(text: str) -> str:
     return nbformat.writes(notebook) + "\n"
 
 
-def main() -> None:
+def strip_all() -> None:
     """Clean all notebooks that need it."""
     for path in sorted(FOLDER.glob("*.ipynb")):
         text = path.read_text()
         if (clean := stripped(text)) != text:
             path.write_text(clean)
-
-
-if __name__ == "__main__":
-    main()

@@ -12,9 +12,9 @@ from pytest_socket import disable_socket, enable_socket
 
 from edgetrain.tasks import phases
 from localcloud.moto_app import SETTINGS
-from localcloud.tests.signals import let_children_get_signals
-from tests.session_cloud import api, cloud
-from tests.target import in_an_account
+from localcloud.tests.helpers.signals import let_children_get_signals
+from tests.helpers.cloud.session import api, cloud
+from tests.helpers.cloud.target import in_an_account
 
 __all__ = ["api", "cloud"]  # fixtures: the folders with deployments share one cloud
 
@@ -42,9 +42,6 @@ settings.load_profile("edgetrain")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption(
-        "--rewrite-snapshots", action="store_true", help="write the snapshots of the templates again (make snapshots)"
-    )
     parser.addoption("--all-faults", action="store_true", help="try every fault, and not a sample (make test-faults)")
     parser.addoption("--fault-seed", type=int, default=5, help="which sample of the faults is tried")
     parser.addoption(

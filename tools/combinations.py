@@ -1,4 +1,4 @@
-"""Write the tables of what a run cannot combine or use into docs/reference/run-input.md: `python -m tools.combinations`."""
+"""Write the tables of what a run cannot combine or use into docs/reference/run-input.md."""
 
 from itertools import groupby
 from pathlib import Path
@@ -11,7 +11,7 @@ from tools import pages
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "run-input.md"
 
 
-def main() -> None:
+def write() -> None:
     """Write the tables into the page."""
     pages.put(PAGE, table(), "combinations")
     pages.put(PAGE, unused_table(), "unused")
@@ -29,7 +29,3 @@ def unused_table() -> str:
     """Return a row for each field that some runs accept and do not use."""
     rows = (f"| `{unused.field}` | {unused.within.name} | {unused.why} |" for unused in UNUSED)
     return "\n".join(["| field | has no effect in | because |", "| --- | --- | --- |", *rows])
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,4 @@
-"""Write docs/reference/commands.md from the command line itself: `python -m tools.commands`."""
+"""Write docs/reference/commands.md from the command line itself."""
 
 import re
 from collections.abc import Iterator
@@ -17,14 +17,14 @@ SHARED: Final = ("cloud", "stack", "data_dir", "as_json")
 HEAD: Final = """\
 # Commands
 
-Every command and option, as `edgetrain COMMAND --help` shows them. `python -m tools.commands` writes this page.
+Every command and option, as `edgetrain COMMAND --help` shows them. `make generate` writes this page.
 
 `--version` prints the version. `--verbose`, anywhere in the line, adds a traceback to an error.
 How commands end, and what they print with `--json`: [reference](README.md).
 """
 
 
-def main() -> None:
+def write() -> None:
     """Write the page."""
     PAGE.write_text(page(), encoding="utf-8")
 
@@ -128,7 +128,3 @@ def _bounds(parameter: Any) -> str:
     if most is None:
         return f" At least {least}." if least > 1 else ""
     return f" {least} to {most}."
-
-
-if __name__ == "__main__":
-    main()

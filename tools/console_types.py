@@ -1,4 +1,4 @@
-"""Write the console's checks of responses, and so its types, from the OpenAPI document: `python -m tools.console_types`."""
+"""Write the console's checks of responses, and so its types, from the OpenAPI document."""
 
 import json
 from pathlib import Path
@@ -15,14 +15,14 @@ PREDICTIONS: Final = ROOT / "web" / "src" / "predict" / "responses.ts"
 #: Objects that the console shows or saves as they are.
 UNREAD: Final = {"ClientSettings", "Invitation"}
 SINGLE_VALUES: Final = {"string": "anyText", "integer": "number", "number": "number", "boolean": "flag"}
-HEADER: Final = """/** The responses of `docs/openapi.json` that the console reads. `python -m tools.console_types` writes this file. */
+HEADER: Final = """/** The responses of `docs/openapi.json` that the console reads. `make generate` writes this file. */
 
 // biome-ignore-all format: generated
 
 import { fields, flag, number } from "../checks";
 import { anyText, listOf, mapOf, oneOf, optional, orElse, type Read, record } from "./readers";
 """
-PREDICTIONS_HEADER: Final = """/** The API's predictions and served tasks. `python -m tools.console_types` writes this file. */
+PREDICTIONS_HEADER: Final = """/** The API's predictions and served tasks. `make generate` writes this file. */
 
 // biome-ignore-all format: generated
 
@@ -106,6 +106,7 @@ def _declarations(tags: set[str], operations: set[str]) -> str:
     )
 
 
-if __name__ == "__main__":
+def write() -> None:
+    """Write both files."""
     FILE.write_text(source(), encoding="utf-8")
     PREDICTIONS.write_text(predictions_source(), encoding="utf-8")

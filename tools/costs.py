@@ -1,4 +1,4 @@
-"""Write the table of docs/deploying.md from the list prices: `python -m tools.costs`."""
+"""Write the table of docs/deploying.md from the list prices."""
 
 from pathlib import Path
 from typing import Final
@@ -26,7 +26,7 @@ COLUMNS: Final = {
 }
 
 
-def main() -> None:
+def write() -> None:
     """Write the table into the page."""
     pages.put(PAGE, table(), "costs")
 
@@ -84,7 +84,3 @@ def example_rounds(clients: int, functions: int, updates_per_tile: int) -> list[
 
 def _dollars(amount: float) -> str:
     return f"${amount:,.2f}"
-
-
-if __name__ == "__main__":
-    main()

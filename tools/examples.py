@@ -1,4 +1,4 @@
-"""Write the tutorials' files into examples/, a folder for each tutorial: `python -m tools.examples`."""
+"""Write the tutorials' files into examples/, a folder for each tutorial."""
 
 import re
 from collections.abc import Mapping
@@ -52,18 +52,14 @@ def example_files() -> dict[Path, str]:
             if not saved or name in NEED_HARDWARE:
                 continue
             lines = [line for block in blocks if block["kind"] == "console" for line in commands(block["text"])]
-            origin = f"# The commands of docs/tutorials/{page.name}. Written by `python -m tools.examples`."
+            origin = f"# The commands of docs/tutorials/{page.name}. Written by `make generate`."
             script = ["#!/bin/sh", origin, "set -ex", 'cd "$(dirname "$0")"', *lines, ""]
             files |= {**saved, folder / "run.sh": "\n".join(script)}
     return files
 
 
-def main() -> None:
+def write() -> None:
     """Write the files."""
     for path, text in example_files().items():
         path.parent.mkdir(exist_ok=True)
         path.write_text(text, encoding="utf-8")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,5 @@
-"""Draw the samples of three generated writers: `python -m tools.generated_writers docs/images/generated-writers.png`."""
+"""Draw the samples of three generated writers."""
 
-import sys
 from pathlib import Path
 from typing import Final
 
@@ -11,6 +10,7 @@ from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.datasets.synthetic.writers import GeneratedWriters
 from edgetrain.tasks.builtin.femnist import SIDE, Femnist
 
+IMAGE: Final = Path(__file__).parents[1] / "docs" / "images" / "generated-writers.png"
 WRITERS: Final = (3, 5, 11)
 COLUMNS, ROWS, ENLARGED, MARGIN, LINE = 20, 4, 2, 16, 26
 
@@ -36,7 +36,8 @@ def _tiled(x: np.ndarray) -> Image.Image:
     return Image.fromarray(pixels).resize((COLUMNS * SIDE * ENLARGED, ROWS * SIDE * ENLARGED), Image.Resampling.NEAREST)
 
 
-if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit("usage: python -m tools.generated_writers FILE.png")
-    sheet().save(Path(sys.argv[1]), optimize=True)
+def write() -> None:
+    """Write the manual's image, unless it has these pixels already: other versions of zlib give other bytes."""
+    drawn = sheet()
+    if not IMAGE.exists() or not np.array_equal(Image.open(IMAGE), drawn):
+        drawn.save(IMAGE, optimize=True)

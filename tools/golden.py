@@ -1,4 +1,4 @@
-"""Golden vectors: expected results of the web app's code (`python -m tools.golden web/tests/golden` writes them).
+"""Golden vectors: expected results of the web app's code.
 
 Each file is {"cases": [{inputs, "expected": result}]}. Numbers are accurate to about 1e-9, a model's own results to about 1e-3, because
 CPUs add differently. Resized images and files are exact. (`tools.golden_training` has the vectors for clients.)
@@ -6,8 +6,9 @@ CPUs add differently. Resized images and files are exact. (`tools.golden_trainin
 
 import base64
 import json
-import sys
+import math
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,9 @@ from edgetrain.runtime.detector import Detector
 from edgetrain.tasks.builtin import objects
 from tools import golden_formats, golden_predictions, golden_training
 
+FOLDER = Path(__file__).parents[1] / "web" / "tests" / "golden"
+#: Tolerances for models on different CPUs, and for everything else, which differs by the last bits of an exponential.
+OF_THE_MODEL, OF_STEPS, OF_NUMPY = 2e-3, 1e-5, 1e-9
 SEED = 20
 PICTURES_MIN_SCORE = 0.3
 #: A very small detector: 2 x 2 cells with 3 anchors and 1 with 3, two classes and the background.
@@ -81,11 +85,35 @@ def golden_vectors(folder: Path) -> dict[str, list[dict[str, Any]]]:
     }
 
 
-def write(folder: Path) -> None:
-    """Write all files, replacing existing ones."""
+def write(folder: Path = FOLDER) -> None:
+    """Write the files that are missing or out of date. The others stay, because this CPU may give other last digits."""
     for name, cases in golden_vectors(folder).items():
-        lines = ",\n".join(json.dumps(case) for case in cases)  # one case a line, so that diffs are readable
-        (folder / f"{name}.json").write_text(f'{{"cases": [\n{lines}\n]}}\n', encoding="utf-8")
+        file = folder / f"{name}.json"
+        if not file.exists() or any(differences(json.loads(file.read_text())["cases"], cases, tolerance_for(name))):
+            lines = ",\n".join(json.dumps(case) for case in cases)  # one case a line, so that diffs are readable
+            file.write_text(f'{{"cases": [\n{lines}\n]}}\n', encoding="utf-8")
+
+
+def tolerance_for(name: str) -> float:
+    """Return by how much the numbers of a file may differ between CPUs."""
+    if name.startswith("training"):
+        return OF_STEPS
+    return {"pictures": OF_THE_MODEL, "rows": OF_STEPS}.get(name, OF_NUMPY)
+
+
+def differences(stored: Any, expected: Any, tolerance: float, path: str = "cases") -> Iterator[str]:
+    """Yield the paths at which two JSON documents differ. Numbers that are not integers may differ by the tolerance."""
+    if isinstance(expected, dict) and isinstance(stored, dict) and list(stored) == list(expected):
+        for name in expected:
+            yield from differences(stored[name], expected[name], tolerance, f"{path}.{name}")
+    elif isinstance(expected, list | tuple) and isinstance(stored, list) and len(stored) == len(expected):
+        for index, (one, other) in enumerate(zip(stored, expected, strict=True)):
+            yield from differences(one, other, tolerance, f"{path}[{index}]")
+    elif isinstance(expected, float) and isinstance(stored, int | float):
+        if not math.isclose(stored, expected, abs_tol=tolerance, rel_tol=1e-12):
+            yield path
+    elif isinstance(expected, dict) or stored != expected:
+        yield path
 
 
 def _anchors() -> list[dict[str, Any]]:
@@ -248,7 +276,3 @@ def _pictures(files: list[Path]) -> list[dict[str, Any]]:
                 }
             )
     return cases
-
-
-if __name__ == "__main__":
-    write(Path(sys.argv[1]))

@@ -1,6 +1,5 @@
-"""Write small published versions for the web app's tests: `python -m tools.golden_versions web/tests/golden`."""
+"""Write small published versions for the web app's tests."""
 
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -15,10 +14,11 @@ from edgetrain.runtime.frozen_model import LOGITS
 from edgetrain.tables.columns import Category, Columns, Date, Number
 from edgetrain.tasks.compiler.converting import frozen_program_of
 from edgetrain.tasks.compiler.freezing import INPUT, NUMBERS, PROBABILITIES
+from tools.golden import FOLDER
 from tools.golden_predictions import spec_of
 
 
-def write(folder: Path) -> None:
+def write(folder: Path = FOLDER) -> None:
     """Write linear models with random weights. Some names are markup or formulas, which have to stay text."""
     draws = np.random.default_rng(48)
     columns = Columns(
@@ -42,8 +42,12 @@ def write(folder: Path) -> None:
             raise ValueError(f"the answers of {task} are not finite")
         described = spec.model_copy(update={"task": task, "title": title}).model_dump_json().encode()
         (version := folder / "versions" / task).mkdir(parents=True, exist_ok=True)
-        for name, body in {keys.MODEL_FILE: model, keys.SPEC_FILE: described, keys.SELF_TEST_FILE: test}.items():
-            (version / name).write_bytes(body)
+        files = {version / keys.MODEL_FILE: model, version / keys.SPEC_FILE: described}
+        is_current = all(file.exists() and file.read_bytes() == body for file, body in files.items())
+        # The self-test's last digits depend on the CPU, so it is only written with its model.
+        if not is_current or not (version / keys.SELF_TEST_FILE).exists():
+            for file, body in {**files, version / keys.SELF_TEST_FILE: test}.items():
+                file.write_bytes(body)
 
 
 def _frozen(spec: TaskSpec, weights: Any) -> bytes:
@@ -59,7 +63,3 @@ def _frozen(spec: TaskSpec, weights: Any) -> bytes:
     wanted = tf.TensorSpec([1, *spec.x.shape], tf.float32, name=INPUT)
     graph = tf.function(answer, input_signature=[wanted], autograph=False).get_concrete_function().graph
     return frozen_program_of(graph, [INPUT], [*outputs])
-
-
-if __name__ == "__main__":
-    write(Path(sys.argv[1]))

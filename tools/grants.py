@@ -1,4 +1,4 @@
-"""Write the tables of docs/reference/grants.md from the snapshots of the templates: `python -m tools.grants`."""
+"""Write the tables of docs/reference/grants.md from the snapshots of the templates."""
 
 import json
 import re
@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from tests.infrastructure.reading import SITE, SITE_WITH_JOBS, STACKS, listed, short, statements, text
+from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, STACKS, listed, short, statements, text
 from tools import pages
 
 DOCS: Final = Path(__file__).parents[1] / "docs"
@@ -19,7 +19,7 @@ TABLES: Final = {"grants": STACKS, "site": (SITE,), "site-with-jobs": (SITE_WITH
 HEAD: Final = ("| role | actions | on | where |", "| --- | --- | --- | --- |")
 
 
-def main() -> None:
+def write() -> None:
     """Write the tables into the page."""
     for name, stacks in TABLES.items():
         pages.put(PAGE, table(stacks), name)
@@ -69,7 +69,3 @@ def _all(values: Any) -> str:
 def _brief(spelled: str) -> str:
     """Shorten `${RunsBucket.Arn}/x` to `RunsBucket/x`; policy variables (`${aws:PrincipalTag/run}`) keep their braces."""
     return REFERENCE.sub(r"\1", spelled)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,4 @@
-"""Write the table of docs/reference/metrics.md: `python -m tools.metrics`."""
+"""Write the table of docs/reference/metrics.md."""
 
 from pathlib import Path
 from typing import Final
@@ -9,7 +9,7 @@ from tools import pages
 PAGE: Final = Path(__file__).parents[1] / "docs" / "reference" / "metrics.md"
 
 
-def main() -> None:
+def write() -> None:
     """Write the table into the page."""
     pages.put(PAGE, table())
 
@@ -21,7 +21,3 @@ def table() -> str:
         by = ", by reason" if kind.by_reason else ", by task" if kind.by_task else ""
         rows.append(f"| `{name}` | {kind.unit}{by} | {kind.about} |")
     return "\n".join(rows)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,4 @@
-"""Write the Postman collection from the published OpenAPI document: `python -m tools.postman`.
+"""Write the Postman collection from the published OpenAPI document.
 
 npm's `openapi-to-postmanv2` converts the document. This program adds stable ids, one bearer token for all requests (`{{token}}`, from
 `edgetrain token NAME`), and tests of each answer, which `newman` runs. It leaves out the routes of devices, whose tokens are signed by
@@ -41,7 +41,7 @@ pm.test("the answer is JSON", () => pm.expect(pm.response.headers.get("Content-T
 pm.test("the request is one that the API takes", () => pm.expect(pm.response.code).to.be.below(400));"""
 
 
-def main() -> None:
+def write() -> None:
     """Write the collection."""
     COLLECTION.write_text(collection(OPENAPI), encoding="utf-8")
 
@@ -93,7 +93,3 @@ def _with_steady_ids(value: Any, place: tuple[str, ...]) -> Any:
 def _name_of(value: Any, index: int) -> str:
     named = value.get("name") if isinstance(value, dict) else None
     return f"{index} {named}" if isinstance(named, str) else str(index)
-
-
-if __name__ == "__main__":
-    main()

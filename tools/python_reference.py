@@ -1,4 +1,4 @@
-"""Write docs/reference/python.md from the signatures and docstrings of the Python API: `python -m tools.python_reference`.
+"""Write docs/reference/python.md from the signatures and docstrings of the Python API.
 
 The source is read, not imported, so this needs neither TensorFlow nor the CDK.
 """
@@ -20,7 +20,7 @@ HEAD: Final = """\
 # Python reference
 
 [Python and simulation](../python.md) is the introduction. `edgetrain.errors` has [the errors](errors.md), and `edgetrain.contracts` the \
-types of records, such as [a run's input](run-input.md). `python -m tools.python_reference` writes this page from the docstrings."""
+types of records, such as [a run's input](run-input.md). `make generate` writes this page from the docstrings."""
 #: The names below `edgetrain`, by the heading of their section.
 SECTIONS: Final = {
     "Simulate": "partition datasets.load datasets.Dataset simulate Result predict Predictions RunOptions DataOptions",
@@ -38,7 +38,7 @@ KINDS: Final = griffe.DocstringSectionKind
 Named = griffe.Object | griffe.Alias
 
 
-def main() -> None:
+def write() -> None:
     """Write the page."""
     PAGE.write_text(page(), encoding="utf-8")
 
@@ -198,7 +198,3 @@ def _table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
 def _linked(text: str) -> str:
     """Return a text in which the paths of the manual's pages are links."""
     return re.sub(r"(?<![\w/`])docs/([\w/-]+\.md)(#[\w-]+)?", r"[\1](../\1\2)", text)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,4 @@
-"""Write the schema of a ticket for the web app, whose types and checks follow from it: `python -m tools.ticket_schema`."""
+"""Write the schema of a ticket for the web app, whose types and checks follow from it."""
 
 import json
 from pathlib import Path
@@ -39,11 +39,12 @@ def source() -> str:
     """Return the content of `FILE`."""
     schema = Ticket.model_json_schema(schema_generator=_AsSent)
     return (
-        "/** `Ticket` of `edgetrain/contracts/tickets.py`. `python -m tools.ticket_schema` writes this file. */\n\n"
+        "/** `Ticket` of `edgetrain/contracts/tickets.py`. `make generate` writes this file. */\n\n"
         "// biome-ignore format: generated\n"
         f"export const TICKET = {json.dumps(_plain(schema, schema['$defs']), indent=1)} as const;\n"
     )
 
 
-if __name__ == "__main__":
+def write() -> None:
+    """Write the file."""
     FILE.write_text(source(), encoding="utf-8")

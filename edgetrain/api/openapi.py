@@ -1,6 +1,6 @@
 """`GET /openapi.json`: return the API's description (OpenAPI 3.1), generated from the routes' types.
 
-`python -m edgetrain.api.openapi docs/openapi.json` writes the copy in the documentation; a test fails when the copy is out of date.
+`python -m edgetrain.api.openapi FILE` writes it. `make generate` writes the manual's copy, and a test fails when that is out of date.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""List the features that a run cannot combine. `python -m tools.combinations` writes this table into the manual."""
+"""List the features that a run cannot combine. `make generate` writes this table into the manual."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

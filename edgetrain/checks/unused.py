@@ -1,4 +1,4 @@
-"""List the settings that have no effect in some runs. `python -m tools.combinations` writes this table into the manual."""
+"""List the settings that have no effect in some runs. `make generate` writes this table into the manual."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""JSON documents that commands print. Their schemas are in docs/reference/ (`python -m edgetrain.sdk.schemas`)."""
+"""JSON documents that commands print. Their schemas are in docs/reference/ (`make generate`)."""
 
 from typing import Any, Literal
 

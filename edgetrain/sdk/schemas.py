@@ -1,4 +1,4 @@
-"""Writes the JSON Schemas of the documents: `python -m edgetrain.sdk.schemas docs/reference`."""
+"""Writes the JSON Schemas of the documents: `python -m edgetrain.sdk.schemas FOLDER`."""
 
 import json
 import sys

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The commands of docs/tutorials/hospitals.md. Written by `python -m tools.examples`.
+# The commands of docs/tutorials/hospitals.md. Written by `make generate`.
 set -ex
 cd "$(dirname "$0")"
 edgetrain up --detach --no-web --account 111122223333 --account 444455556666:eu-west-1

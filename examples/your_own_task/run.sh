@@ -1,5 +1,5 @@
 #!/bin/sh
-# The commands of docs/tutorials/your_own_task.md. Written by `python -m tools.examples`.
+# The commands of docs/tutorials/your_own_task.md. Written by `make generate`.
 set -ex
 cd "$(dirname "$0")"
 python make_readings.py

@@ -11,7 +11,7 @@ from hypothesis import settings
 from pytest_socket import disable_socket, enable_socket
 
 from localcloud.moto_app import SETTINGS
-from localcloud.tests.signals import let_children_get_signals
+from localcloud.tests.helpers.signals import let_children_get_signals
 
 # moto reads these variables once, when the first test of this process imports it.
 os.environ.update(SETTINGS)

@@ -28,8 +28,8 @@ from tests.account import page
 from tests.account.estimate import estimate, total
 from tests.account.second import remove_site
 from tests.account.stacks import arm_prefix, deploy
-from tests.session_cloud import say
-from tests.target import (
+from tests.helpers.cloud.session import say
+from tests.helpers.cloud.target import (
     AWS,
     SITE_PROFILE_VARIABLE,
     SITE_REGION_VARIABLE,

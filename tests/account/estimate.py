@@ -3,7 +3,7 @@
 from edgetrain import limits
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import STATES_OF_A_ROUND, CostLine
-from tests.target import Allowance
+from tests.helpers.cloud.target import Allowance
 
 #: Duration of an invocation in seconds, including a cold start. These models need far less.
 SECONDS = 5

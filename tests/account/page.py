@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.session_cloud import PROJECT
+from tests.helpers.project import ROOT
 from tools import pages
 
-PAGE = PROJECT / "docs" / "reference" / "aws-tests.md"
+PAGE = ROOT / "docs" / "reference" / "aws-tests.md"
 #: Table columns after feature and test.
 CLOUDS = ("embedded cloud", "AWS")
 NOT_YET = "not yet run"

@@ -7,7 +7,7 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.removal import GONE, deployed_stacks, kept, left_behind, remove
 from edgetrain.sdk.cloud.retained import BUCKET, REMOVERS
 from edgetrain.stores.failures import code_of
-from tests.session_cloud import say
+from tests.helpers.cloud.session import say
 
 ITS_STACKS = (SITE_STACK,)
 

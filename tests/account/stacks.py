@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from edgetrain.deployment.naming import PREFIX_VARIABLE
 from edgetrain.deployment.node import node_environment
 from edgetrain.sdk.cloud.connection import Connection
-from tests.session_cloud import PROJECT
+from tests.helpers.project import ROOT
 
 #: The stack that the tests need. Its dependencies are deployed with it.
 WANTED = "EdgetrainFederated"
@@ -35,16 +35,16 @@ def deploy(connection: Connection, prefix: str, with_site: bool = False) -> None
 
 def cdk_deploy(connection: Connection, prefix: str, stack: str, context: Mapping[str, str]) -> None:
     """Deploy a stack with its dependencies. Raises `subprocess.CalledProcessError`."""
-    cdk = str(PROJECT / "node_modules" / ".bin" / "cdk")
+    cdk = str(ROOT / "node_modules" / ".bin" / "cdk")
     # An embedded cloud finds images only in the CDK's usual folder.
-    output = PROJECT / "cdk.out" if connection.endpoint else PROJECT / "build" / "account"
+    output = ROOT / "cdk.out" if connection.endpoint else ROOT / "build" / "account"
     words = ["deploy", prefix + stack, "--require-approval", "never", "--output", str(output)]
     for name, value in context.items():
         if name != "architecture" or not connection.endpoint:  # an embedded cloud runs functions on this machine
             words += ["-c", f"{name}={value}"]
     target = {"EDGETRAIN_TARGET": "host"} if connection.endpoint else {}
     environment = {**environment_of(connection), **target, PREFIX_VARIABLE: prefix, "CI": "true"}
-    subprocess.run([cdk, *words], cwd=PROJECT, env=environment, check=True)
+    subprocess.run([cdk, *words], cwd=ROOT, env=environment, check=True)
 
 
 def environment_of(connection: Connection) -> dict[str, str]:

@@ -4,7 +4,6 @@ import hashlib
 import json
 import uuid
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -13,7 +12,7 @@ import pytest
 from playwright.sync_api import Browser, BrowserContext, expect
 
 from edgetrain import keys
-from edgetrain.cli.browser import PROGRAMS, browser, find_browser
+from edgetrain.cli.browser import browser
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS, photograph
 from edgetrain.contracts import DataIndex, DatasetPointer, FileEntry
 from edgetrain.sdk.cloud.web_site import publish_site
@@ -26,19 +25,14 @@ from edgetrain.sdk.users.sign_in import connect_sign_in
 from edgetrain.stores.base import read_record
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
 from edgetrain.stores.central.promotions import Promotions
-from tests.e2e.page import TestedPage, Watch
-from tests.integration.federation.conftest import TASK, Player
-from tests.session_cloud import DeployedApi, say
+from tests.helpers.browser.page import TestedPage, Watch
+from tests.helpers.browser.site import DESKTOP, PASSWORD, PATIENCE_MS, TOKENS, Open, Site, program
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.session import DeployedApi, say
 
-#: A generous timeout, because the machine may be busy.
-PATIENCE_MS = 90_000
+__all__ = ["program"]  # fixtures
+
 expect.set_options(timeout=PATIENCE_MS)
-DESKTOP = {"width": 1280, "height": 800}
-PHONE = {"width": 360, "height": 740}
-SCREENS = {"desktop": {"viewport": DESKTOP}, "phone": {"viewport": PHONE, "device_scale_factor": 2, "is_mobile": True}}
-PASSWORD = "Correct-horse-battery-1"
-#: Key of the page's tokens in the tab's session storage.
-TOKENS = "edgetrain.tokens"
 
 #: Files of a version that an endpoint loads.
 SERVED = (keys.MODEL_FILE, keys.DETECTOR_FILE)
@@ -51,21 +45,6 @@ SEED = """(() => {
 })()"""
 
 NewContext = Callable[..., BrowserContext]
-Open = Callable[..., TestedPage]
-
-
-@dataclass(frozen=True)
-class Site:
-    """The published web app and its users, all with `PASSWORD`: `person`, `reviewer`, who may review, `admin`, who may start and
-    stop runs, and `operator`, who may also release models and manage devices and sites.
-    """
-
-    api: DeployedApi
-    url: str
-    person: str
-    reviewer: str = "rosa"
-    admin: str = "noor"
-    operator: str = "otto"
 
 
 @pytest.fixture(scope="session")
@@ -144,13 +123,6 @@ def second_detector(site: Site) -> Iterator[str]:
     yield task
     for key in list(federation.models.keys(keys.models_prefix(task))):
         s3.delete_object(Bucket=bucket, Key=key)
-
-
-@pytest.fixture(scope="session")
-def program() -> str:
-    found = find_browser()
-    assert found is not None, f"the tests of the web app need a browser: none of {', '.join(PROGRAMS)} is on the PATH"
-    return found
 
 
 @pytest.fixture(scope="session")

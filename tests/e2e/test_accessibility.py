@@ -1,26 +1,15 @@
 """Use the app with a keyboard, with a screen reader, and on a small screen. (test_views.py runs axe.)"""
 
 import pytest
-from playwright.sync_api import Page, expect
+from playwright.sync_api import expect
 
-from tests.e2e.conftest import PASSWORD
-
-#: More than the number of focusable elements on the page.
-MOST_STOPS = 60
+from tests.helpers.browser.keyboard import tab_to
+from tests.helpers.browser.site import PASSWORD
 
 
 @pytest.fixture(params=["light", "dark"])
 def scheme(request):
     return request.param
-
-
-def tab_to(page: Page, what) -> None:
-    """Press Tab until an element has the focus."""
-    for _ in range(MOST_STOPS):
-        page.keyboard.press("Tab")
-        if what.evaluate("element => element === document.activeElement"):
-            return
-    raise AssertionError(f"{MOST_STOPS} presses of Tab do not lead to {what}")
 
 
 def test_everything_by_keyboard(site, visit, pictures):

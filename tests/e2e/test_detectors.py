@@ -4,8 +4,8 @@ import pytest
 from playwright.sync_api import expect
 
 from edgetrain.sdk.feedback.access import connect_feedback
-from tests.e2e.page import overlap
-from tests.e2e.test_accessibility import tab_to
+from tests.helpers.browser.keyboard import tab_to
+from tests.helpers.browser.page import overlap
 
 
 def test_a_detector_that_waits_for_its_model_is_not_offered(see, pictures):

@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from tests.e2e.conftest import PASSWORD
-from tests.session_cloud import throttled_function, throttled_route
+from tests.helpers.browser.site import PASSWORD
+from tests.helpers.cloud.session import throttled_function, throttled_route
 
 DETECT = "POST /detections"
 

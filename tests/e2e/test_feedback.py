@@ -5,8 +5,8 @@ from playwright.sync_api import expect
 
 from edgetrain.contracts import Feedback
 from edgetrain.sdk.feedback.access import connect_feedback
-from tests.e2e.conftest import PHONE
-from tests.e2e.test_accessibility import tab_to
+from tests.helpers.browser.keyboard import tab_to
+from tests.helpers.browser.site import PHONE
 
 TASK = "objects"
 THANKS = "Thank you. After a review, your correction will be used for training."

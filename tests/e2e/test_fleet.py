@@ -10,13 +10,13 @@ from playwright.sync_api import Locator, Page, expect
 
 import edgetrain
 from edgetrain.cli.demos.see_page import open_tab
-from tests.e2e.conftest import SCREENS, Open, Site
-from tests.e2e.page import Watch
-from tests.e2e.runs_page import RunsPage
-from tests.e2e.test_accessibility import tab_to
-from tests.e2e.test_views import Looking
-from tests.integration.cli.conftest import Shell
-from tests.integration.federation.conftest import TASK, Player
+from tests.helpers.browser.keyboard import tab_to
+from tests.helpers.browser.page import Watch
+from tests.helpers.browser.runs_page import RunsPage
+from tests.helpers.browser.site import SCREENS, Open, Site
+from tests.helpers.browser.views import Looking
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.shell import Shell
 
 
 def found(tab: Page, name: str) -> Locator:

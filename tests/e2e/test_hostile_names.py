@@ -5,7 +5,7 @@ from urllib.parse import parse_qs, quote, urlsplit
 
 from playwright.sync_api import Page, Route, expect
 
-from tests.e2e.conftest import Open, Site
+from tests.helpers.browser.site import Open, Site
 
 #: Markup, a script's URL, parts of a path and a query, and a word that is wider than any screen.
 NAME = """javascript:"'><img src=x id=injected onerror=alert(1)></td>&amp;/../?a=b#c""" + "W" * 80

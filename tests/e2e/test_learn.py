@@ -16,11 +16,11 @@ from edgetrain.contracts import Receipt, SealedRound, UpdateOffer
 from edgetrain.federated import weights
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.base import read_record
-from tests.e2e.conftest import SCREENS, Open, Site
-from tests.e2e.learn_page import requests_of, start_open, wait_until_open
-from tests.e2e.test_views import Looking
-from tests.integration.cli.conftest import Shell
-from tests.integration.federation.conftest import TASK, Player
+from tests.helpers.browser.learn_page import requests_of, start_open, wait_until_open
+from tests.helpers.browser.site import SCREENS, Open, Site
+from tests.helpers.browser.views import Looking
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.shell import Shell
 
 pytestmark = pytest.mark.slow
 

@@ -21,10 +21,10 @@ from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.updates import make_update
 from edgetrain.sdk.data.importing import import_task
 from edgetrain.tasks.builtin.femnist import Femnist
-from tests.e2e.conftest import PATIENCE_MS, Open
-from tests.e2e.learn_page import requests_of, start_open
-from tests.integration.federation.conftest import Player
-from tests.unit.fakes import leaf
+from tests.helpers.browser.learn_page import requests_of, start_open
+from tests.helpers.browser.site import PATIENCE_MS, Open
+from tests.helpers.cloud.player import Player
+from tests.helpers.fakes import leaf
 
 TASK = "femnist"
 #: The first steps allocate memory that later ones reuse. The later ones must not add any; each step computes megabytes of data.

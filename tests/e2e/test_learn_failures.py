@@ -10,10 +10,10 @@ import requests
 from playwright.sync_api import Route, expect
 
 from edgetrain.cli.demos.learn_page import LearnPage
-from tests.e2e.conftest import PASSWORD, PATIENCE_MS, TOKENS, Open, Site
-from tests.e2e.learn_page import start_open
-from tests.e2e.page import Watch
-from tests.integration.federation.conftest import Player
+from tests.helpers.browser.learn_page import start_open
+from tests.helpers.browser.page import Watch
+from tests.helpers.browser.site import PASSWORD, PATIENCE_MS, TOKENS, Open, Site
+from tests.helpers.cloud.player import Player
 
 pytestmark = pytest.mark.slow
 

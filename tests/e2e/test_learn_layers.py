@@ -11,9 +11,9 @@ from edgetrain.contracts import ClientSettings, NumberFormat, RoundTerms
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED, bounded, deep
-from tests.unit.tasks.compiler.differentiating.recurrent_table import LOOPED
-from tests.unit.tasks.networks import exported_of
+from tests.helpers.models.layer_table import CLASSES, RANDOM, TRAINED, bounded, deep
+from tests.helpers.models.networks import exported_of
+from tests.helpers.models.recurrent_table import LOOPED
 
 pytestmark = pytest.mark.slow
 

@@ -8,10 +8,10 @@ from playwright.sync_api import Page, expect
 from edgetrain import keys
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.sdk.models.registry import find_model
-from tests.e2e.conftest import Open, Site
-from tests.e2e.page import Watch
-from tests.e2e.runs_page import figure
-from tests.integration.federation.conftest import TASK, Player
+from tests.helpers.browser.page import Watch
+from tests.helpers.browser.runs_page import figure
+from tests.helpers.browser.site import Open, Site
+from tests.helpers.cloud.player import TASK, Player
 
 
 def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: Player, tmp_path: Path) -> None:

@@ -3,7 +3,7 @@
 import pytest
 from playwright.sync_api import expect
 
-from tests.e2e.conftest import PASSWORD, Open, Site
+from tests.helpers.browser.site import PASSWORD, Open, Site
 
 EVERYONE = ["Runs", "Models", "Predict", "Handwriting", "Detection"]
 

@@ -15,11 +15,11 @@ from edgetrain.contracts import FileEntry, Manifest, ServedPointer
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_file, read_instances
 from edgetrain.tasks.builtin import objects
-from tests.e2e.conftest import SCREENS
-from tests.e2e.page import overlap
-from tests.e2e.predict_page import PredictPage
-from tests.e2e.test_views import FOLDER, axe
-from tests.slow import slow_except
+from tests.helpers.browser.page import overlap
+from tests.helpers.browser.predict_page import PredictPage
+from tests.helpers.browser.site import SCREENS
+from tests.helpers.browser.views import FOLDER, axe
+from tests.helpers.slow import slow_except
 
 VERSIONS = Path(__file__).parents[2] / "web" / "tests" / "golden" / "versions"
 PLACES = ("the service", "this device")

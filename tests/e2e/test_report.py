@@ -8,11 +8,11 @@ import pytest
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting.comparison import comparison
 from edgetrain.reporting.page import report
-from tests.e2e.test_views import FOLDER, SCHEMES, axe
-from tests.slow import slow_except
-from tests.unit.reporting.conftest import made
-from tests.unit.reporting.trainings import promoted
-from tests.unit.rounds.conftest import RUN
+from tests.helpers.browser.views import FOLDER, SCHEMES, axe
+from tests.helpers.reports.runs import made
+from tests.helpers.reports.trainings import promoted
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.slow import slow_except
 
 SCREENS = {"phone": {"width": 320, "height": 700}, "desktop": {"width": 1280, "height": 900}}
 

@@ -6,10 +6,10 @@ import pytest
 from playwright.sync_api import Locator, expect
 
 from edgetrain.sdk.runs.records import stop_run
-from tests.e2e.conftest import Open, Site
-from tests.e2e.learn_page import start_open
-from tests.e2e.runs_page import RunsPage, figure
-from tests.integration.federation.conftest import Player
+from tests.helpers.browser.learn_page import start_open
+from tests.helpers.browser.runs_page import RunsPage, figure
+from tests.helpers.browser.site import Open, Site
+from tests.helpers.cloud.player import Player
 
 
 def test_a_run_is_watched_to_its_end(site: Site, see: Open, player: Player) -> None:

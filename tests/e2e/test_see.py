@@ -7,8 +7,8 @@ from PIL import Image
 from playwright.sync_api import expect
 
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS
-from tests.e2e.conftest import PASSWORD, PHONE
-from tests.e2e.page import overlap
+from tests.helpers.browser.page import overlap
+from tests.helpers.browser.site import PASSWORD, PHONE
 
 
 def test_sign_in_take_a_picture_sign_out(site, visit):

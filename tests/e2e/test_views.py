@@ -1,64 +1,18 @@
 """Each view on phone and desktop, in light and dark mode: no findings from axe. Screenshots are in build/e2e/."""
 
-import json
 import re
-from dataclasses import dataclass, field
 
 import pytest
-from PIL import Image
-from playwright.sync_api import Page, expect
+from playwright.sync_api import expect
 
 from edgetrain.cli.demos.learn_page import LearnPage
 from edgetrain.cli.demos.see_page import open_tab
-from tests.e2e.conftest import SCREENS
-from tests.e2e.runs_page import RunsPage
-from tests.session_cloud import PROJECT
-from tests.slow import slow_except
-from tests.unit.reporting.trainings import stored_training
-
-FOLDER = PROJECT / "build" / "e2e"
-AXE = PROJECT / "web" / "node_modules" / "axe-core" / "axe.min.js"
-#: WCAG 2.2, levels A and AA, and axe's best practices.
-RULES = {"runOnly": ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"]}
-#: All elements are checked, but only violations are described in full: describing the others takes longer than checking them.
-OPTIONS = {**RULES, "resultTypes": ["violations"]}
-SCHEMES = ("light", "dark")
-
-
-@dataclass
-class Looking:
-    """Checks views by name, and collects the findings."""
-
-    kind: str
-    found: dict[str, list[str]] = field(default_factory=dict)
-
-    def at(self, view: str, page: Page) -> list[str]:
-        """Return axe's findings for a view in both colour schemes. The screenshots are also checked automatically."""
-        FOLDER.mkdir(parents=True, exist_ok=True)
-        for scheme in SCHEMES:
-            page.emulate_media(color_scheme=scheme)
-            path = FOLDER / f"{view}-{self.kind}-{scheme}.png"
-            page.screenshot(path=path, full_page=True)
-            with Image.open(path) as picture:
-                assert len(picture.convert("RGB").resize((64, 64)).getcolors(4096)) > 20, f"{path} is blank"
-        width = page.evaluate("() => document.documentElement.scrollWidth")
-        assert width <= page.viewport_size["width"], f"{view} is wider than the {self.kind}'s screen"
-        self.found[view] = axe(page)
-        return self.found[view]
-
-
-def axe(page: Page) -> list[str]:
-    """Return axe's findings for the current page in both colour schemes."""
-    if not page.evaluate("() => 'axe' in window"):
-        page.evaluate(AXE.read_text())
-    findings = []
-    for scheme in SCHEMES:
-        page.emulate_media(color_scheme=scheme)
-        found = json.loads(page.evaluate("options => axe.run(document, options).then(JSON.stringify)", OPTIONS))
-        assert found["passes"], "axe has looked at nothing"
-        nodes = ((violation["id"], node) for violation in found["violations"] for node in violation["nodes"])
-        findings += [f"{scheme}: {rule}: {node['html']}" for rule, node in nodes]
-    return findings
+from tests.helpers.browser.runs_page import RunsPage
+from tests.helpers.browser.site import SCREENS
+from tests.helpers.browser.views import Looking, axe
+from tests.helpers.project import ROOT
+from tests.helpers.reports.trainings import stored_training
+from tests.helpers.slow import slow_except
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +44,7 @@ def test_every_view(site, visit, see, pictures, screen):
     page.take()
     page.wait_until_found()
     look.at("person", page.page)
-    page.choose(PROJECT / "LICENSE")
+    page.choose(ROOT / "LICENSE")
     page.alert.wait_for()
     look.at("failure", page.page)
     page.choose(pictures["chelsea"])

@@ -17,9 +17,9 @@ from edgetrain.contracts import DetectorSpec
 from edgetrain.detection.anchors import ssd_anchors
 from edgetrain.detection.centres import read_answer
 from edgetrain.detection.detections import detections_of
-from tests.e2e.conftest import SCREENS
-from tests.e2e.predict_page import PredictPage
-from tests.e2e.trained_cases import CASES
+from tests.helpers.browser.predict_page import PredictPage
+from tests.helpers.browser.site import SCREENS
+from tests.helpers.browser.trained_cases import CASES
 
 pytestmark = pytest.mark.slow
 CLOSE = 2e-4

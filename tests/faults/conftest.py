@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
-from tests.faults import open_cases, training_cases
-from tests.faults.cases import FAIL_RUN, HANDING_OVER, UNSEALED, all_cases, lasting_conflict, least, sample
-from tests.faults.cloud import FaultyCloud, faulty_cloud
-from tests.faults.players import BROKEN, Case, Player, Verdict
-from tests.faults.table import show_table, write_table
-from tests.session_cloud import say
+from tests.helpers.cloud.session import say
+from tests.helpers.faults import open_cases, training_cases
+from tests.helpers.faults.cases import FAIL_RUN, HANDING_OVER, UNSEALED, all_cases, lasting_conflict, least, sample
+from tests.helpers.faults.cloud import FaultyCloud, faulty_cloud
+from tests.helpers.faults.players import BROKEN, Case, Player, Verdict
+from tests.helpers.faults.table import show_table, write_table
 
 #: Numbers of concurrent runs, in a sample and in the full test. Only the full test has cases that wait for long. The others need the
 #: processors, and start fewer function processes if few of them run at once.

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.faults import open_cases, training_cases
-from tests.faults.cases import GROUPS
-from tests.faults.players import BROKEN, Verdict
+from tests.helpers.faults import open_cases, training_cases
+from tests.helpers.faults.cases import GROUPS
+from tests.helpers.faults.players import BROKEN, Verdict
 
 
 @pytest.mark.timeout(3000)  # the first test runs all cases

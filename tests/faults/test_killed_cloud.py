@@ -13,12 +13,12 @@ from edgetrain.cli.cloud import deploy_application
 from edgetrain.deployment import process
 from edgetrain.deployment.process import RunningCloud
 from edgetrain.sdk.cloud.connection import Connection
-from localcloud.tests.waiting import eventually
-from tests.faults.faults import Fault, Kind, Where
-from tests.faults.players import BROKEN, FAILED, SAME, Case, Verdict
-from tests.faults.playing import require
-from tests.faults.runs import Bytes, Runs
-from tests.session_cloud import say
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cloud.session import say
+from tests.helpers.faults.faults import Fault, Kind, Where
+from tests.helpers.faults.players import BROKEN, FAILED, SAME, Case, Verdict
+from tests.helpers.faults.playing import require
+from tests.helpers.faults.runs import Bytes, Runs
 
 #: Number of concurrent runs, and of consecutive kills. The second kill may interrupt the recovery.
 RUNS_AT_ONCE, KILLS_IN_A_ROW = 3, 2

@@ -10,7 +10,7 @@ from edgetrain.federated import hand_over
 from edgetrain.sdk.runs.following import RunWatcher, follow_run
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.stores.starting import start_or_resume
-from tests.faults.cloud import FaultyCloud
+from tests.helpers.faults.cloud import FaultyCloud
 
 ROUNDS = 300
 

@@ -17,11 +17,11 @@ from edgetrain.datasets.synthetic.scenes import draw_scene
 from edgetrain.stores.central.feedback import FeedbackStore
 from edgetrain.stores.s3 import S3ObjectStore
 from localcloud.iam.authoriser import Observed
-from tests.faults.cloud import FaultyCloud
-from tests.faults.training_cases import TOO_BAD
-from tests.faults.trainings import Trainings
-from tests.integration.grants.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed
-from tests.session_cloud import say
+from tests.helpers.cloud.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed
+from tests.helpers.cloud.session import say
+from tests.helpers.faults.cloud import FaultyCloud
+from tests.helpers.faults.training_cases import TOO_BAD
+from tests.helpers.faults.trainings import Trainings
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000)]  # seconds for all tests together
 SAMPLE: Final = 3

@@ -10,8 +10,8 @@ import pytest
 from edgetrain import contracts
 from edgetrain.contracts import Contract
 from edgetrain.deployment.targets import aws_target
-from tests.infrastructure.conftest import synthesise
-from tests.infrastructure.reading import CENTRAL, Assembly, grants
+from tests.helpers.templates.assemblies import synthesise
+from tests.helpers.templates.reading import CENTRAL, Assembly, grants
 
 FUNCTION = "AWS::Lambda::Function"
 

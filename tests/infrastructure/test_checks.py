@@ -14,8 +14,8 @@ from edgetrain import limits
 from edgetrain.deployment.packaging.archive import write_zip
 from edgetrain.errors import UsageError
 from stacks.checks import CHECKS, Synthesised, check_assembly, problems, read_assembly
-from tests.infrastructure.reading import EDGE, FEDERATED, OBSERVABILITY, STACKS, Assembly, short
-from tests.infrastructure.test_functions import FUNCTIONS
+from tests.helpers.templates.functions import FUNCTIONS
+from tests.helpers.templates.reading import EDGE, FEDERATED, OBSERVABILITY, STACKS, Assembly, short
 
 Break = Callable[[dict[str, Any]], None]
 

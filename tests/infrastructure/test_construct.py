@@ -14,8 +14,8 @@ from aws_cdk import aws_s3 as s3
 from edgetrain.cdk import FederatedTraining, federated_training
 from edgetrain.errors import UsageError
 from stacks import nag
-from tests.infrastructure.conftest import stand_ins
-from tests.infrastructure.reading import grants, text
+from tests.helpers.templates.assemblies import stand_ins
+from tests.helpers.templates.reading import grants, text
 
 
 @pytest.fixture

@@ -9,7 +9,8 @@ from edgetrain import keys
 from edgetrain.api.openapi import document, text_of
 from edgetrain.errors import UsageError
 from stacks.project import PROJECT
-from tests.infrastructure.reading import EDGE, INFERENCE, STACKS, Assembly, grants, short, text
+from tests.helpers.templates.functions import RECORDING
+from tests.helpers.templates.reading import EDGE, INFERENCE, STACKS, Assembly, grants, short, text
 
 #: Route -> its key, its rate limit per second and its burst limit.
 ROUTES = {
@@ -133,9 +134,6 @@ def rows(actions: str, *partitions: str) -> set[str]:
 
 
 ENDS_SITE_WORK = ANSWERS | rows("GetItem BatchGetItem PutItem Query", "SITE-WORK#*")
-#: These functions add to the record of changes, and cannot read it.
-RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel"}
-RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport"}
 SHOWS_FLEET = {
     "s3:ListBucket ${ModelsBucket.Arn} programs/*",
     *rows("Query", "DEVICE-REPORTS", "SITE-WORK#*"),
@@ -551,9 +549,7 @@ def test_a_setting_that_cannot_be_is_one_sentence(context: dict[str, str], sente
 
 
 def test_the_document_in_the_documentation_is_the_one_that_is_served() -> None:
-    assert (PROJECT / "docs" / "openapi.json").read_text() == text_of(document()), (
-        "write it again: python -m edgetrain.api.openapi docs/openapi.json"
-    )
+    assert (PROJECT / "docs" / "openapi.json").read_text() == text_of(document()), "write it again: make generate"
 
 
 def test_a_picture_is_kept_for_a_day(aws: Assembly) -> None:

@@ -9,8 +9,8 @@ import pytest
 
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from tests.infrastructure.conftest import synthesise
-from tests.infrastructure.reading import (
+from tests.helpers.templates.assemblies import synthesise
+from tests.helpers.templates.reading import (
     CENTRAL,
     EDGE,
     FEDERATED,

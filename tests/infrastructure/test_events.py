@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.contracts import SiteStep, WakeMessage
-from tests.infrastructure.reading import CENTRAL, EDGE, FEDERATED, SITE, Assembly, short, states
+from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, SITE, Assembly, short, states
 
 FOLDER = Path(__file__).parents[1] / "events"
 EVENTS = sorted(FOLDER.glob("*.json"))

@@ -7,7 +7,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.cdk.rounds import STATES
 from edgetrain.support.key_patterns import GLOBALS, INITIAL, RUN
-from tests.infrastructure.reading import FEDERATED, Assembly, grants, listed, short, statements, text
+from tests.helpers.templates.reading import FEDERATED, Assembly, grants, listed, short, statements, text
 
 #: The functions that may assume a client's role.
 ASSUMED_BY = {"ClientData": "TrainClient", "EvaluationData": "EvaluateModel"}

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.infrastructure.reading import STACKS, Assembly, listed, statements
+from tests.helpers.templates.reading import STACKS, Assembly, listed, statements
 from tools.grants import PAGE, TABLES, table
 from tools.pages import standing
 
@@ -12,7 +12,7 @@ from tools.pages import standing
 @pytest.mark.parametrize("name", TABLES)
 def test_the_page_has_the_table_of_the_templates(name: str) -> None:
     """The table is made from the snapshots, which equal the templates (test_snapshots.py)."""
-    assert standing(PAGE, name) == table(TABLES[name]), "python -m tools.grants"
+    assert standing(PAGE, name) == table(TABLES[name]), "run: make generate"
 
 
 def test_every_statement_of_every_role_has_its_row(aws: Assembly) -> None:

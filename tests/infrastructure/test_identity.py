@@ -11,7 +11,7 @@ from edgetrain.contracts.run_input import ADMINS
 from edgetrain.contracts.scopes import OPERATORS, SCOPES
 from edgetrain.errors import UsageError
 from stacks.identity import IdentityStack, checked_domain, chosen_domain_prefix, requires_second_factor
-from tests.infrastructure.reading import EDGE, IDENTITY, Assembly, text
+from tests.helpers.templates.reading import EDGE, IDENTITY, Assembly, text
 
 
 def one(assembly: Assembly, stack: str, kind: str) -> dict[str, Any]:

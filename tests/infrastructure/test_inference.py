@@ -12,7 +12,7 @@ from edgetrain.errors import UsageError
 from edgetrain.sdk.cloud.outputs import endpoints_of
 from edgetrain.tasks.builtin.objects import detector_spec
 from stacks.packaging.serving import FirstModel, ServingArtifacts, image_context
-from tests.infrastructure.reading import INFERENCE, Assembly, listed, short, statements, text
+from tests.helpers.templates.reading import INFERENCE, Assembly, listed, short, statements, text
 
 IMAGE_URI = "123456789012.dkr.ecr.eu-west-1.amazonaws.com/edgetrain/serve:v1"
 #: Names that are equal without their punctuation or case, and names of other constructs.

@@ -9,7 +9,7 @@ from edgetrain import keys
 from localcloud.iam import Policy, decide
 from localcloud.iam.evaluator import Permissions, Question
 from localcloud.iam.principals import Principal
-from tests.infrastructure.reading import FEDERATED, Assembly, text
+from tests.helpers.templates.reading import FEDERATED, Assembly, text
 
 TABLE = "arn:aws:dynamodb:eu-west-1:123456789012:table/ledger"
 ARNS = {

@@ -10,7 +10,7 @@ from edgetrain.cdk.layers import Layers
 from edgetrain.deployment.packaging.archive import unpacked_bytes
 from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
-from tests.infrastructure.conftest import stand_ins
+from tests.helpers.templates.assemblies import stand_ins
 
 
 def test_a_sites_functions_share_their_layers(tmp_path: Path) -> None:

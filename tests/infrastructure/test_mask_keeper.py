@@ -18,8 +18,8 @@ from stacks.checks import check_assembly
 from stacks.federated import FederatedStack
 from stacks.mask_keeper import KeeperSettings, MaskKeeperStack
 from stacks.storage import StorageStack
-from tests.infrastructure.conftest import stand_ins
-from tests.infrastructure.reading import EDGE, FEDERATED, STACKS, STORAGE, Assembly, grants, statements, text
+from tests.helpers.templates.assemblies import stand_ins
+from tests.helpers.templates.reading import EDGE, FEDERATED, STACKS, STORAGE, Assembly, grants, statements, text
 
 KEEPER = "EdgetrainMaskKeeper"
 FUNCTION = "${KeepMasksFunction.Arn}"

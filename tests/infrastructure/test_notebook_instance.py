@@ -11,8 +11,8 @@ from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from stacks.packaging.notebooks import notebook_project
 from stacks.project import PROJECT
-from tests.infrastructure.conftest import synthesise
-from tests.infrastructure.reading import Assembly, grants, text
+from tests.helpers.templates.assemblies import synthesise
+from tests.helpers.templates.reading import Assembly, grants, text
 
 CENTRAL = "EdgetrainCentral"
 NOTEBOOK = "AWS::SageMaker::NotebookInstance"

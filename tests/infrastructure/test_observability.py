@@ -13,9 +13,9 @@ from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from edgetrain.support.telemetry import COLD_START, KINDS
 from stacks.project import PROJECT
-from tests.infrastructure.conftest import synthesise
-from tests.infrastructure.reading import CENTRAL, EDGE, FEDERATED, OBSERVABILITY, Assembly, text
-from tests.infrastructure.test_functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES
+from tests.helpers.templates.assemblies import synthesise
+from tests.helpers.templates.functions import CENTRAL_FUNCTIONS, FUNCTIONS, ROUTES
+from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, OBSERVABILITY, Assembly, text
 
 TOPIC = "arn:aws:sns:eu-central-1:123456789012:alarms"
 RUNBOOK = (PROJECT / "docs" / "runbook.md").read_text()

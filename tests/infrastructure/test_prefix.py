@@ -11,8 +11,8 @@ from edgetrain.deployment.targets import aws_target
 from edgetrain.errors import UsageError
 from stacks.application import make_app, prefix_of_stacks
 from stacks.checks import check_assembly
-from tests.infrastructure.conftest import synthesise
-from tests.infrastructure.reading import STACKS, Assembly
+from tests.helpers.templates.assemblies import synthesise
+from tests.helpers.templates.reading import STACKS, Assembly
 
 LONGEST = "Blue-Green-2"
 #: Names that the CDK derives from the stack's name: those of a distribution's origins, and of an authoriser's permission.

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.infrastructure.reading import (
+from tests.helpers.templates.reading import (
     CENTRAL,
     EDGE,
     FEDERATED,

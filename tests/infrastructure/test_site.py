@@ -16,8 +16,8 @@ from edgetrain.errors import SiteInvalid
 from stacks import nag
 from stacks.checks import check_assembly
 from stacks.site import ACCOUNT_VARIABLE, site_policy
-from tests.infrastructure.conftest import SITE_POLICY, stand_in_site, stand_ins
-from tests.infrastructure.reading import SITE, SITE_WITH_JOBS, SITES, Assembly, grants, listed, statements, text
+from tests.helpers.templates.assemblies import SITE_POLICY, stand_in_site, stand_ins
+from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, SITES, Assembly, grants, listed, statements, text
 
 both = pytest.mark.parametrize("stack", SITES)
 OWN, S3 = "${SiteBucket.Arn}", "arn:${AWS::Partition}:s3:::"

@@ -1,51 +1,21 @@
-"""The templates as files, which are reviewed like code. `make snapshots` writes them.
+"""The templates as files, which are reviewed like code. `make generate` writes them.
 
 The hashes of assets are masked, because they change with the content. The state machine's definition, which is one string in
 the template, is stored as a document.
 """
 
-import json
-import re
-from pathlib import Path
-from typing import Any
-
 import pytest
 
-from tests.infrastructure.reading import SITES, STACKS, Assembly
-
-SNAPSHOTS = Path(__file__).parent / "snapshots"
-ASSET = re.compile(r"\b[0-9a-f]{64}(?=\.zip$|\.gz$)|(?<=:)[0-9a-f]{64}$")
-
-
-def masked(value: Any) -> Any:
-    match value:
-        case dict():
-            return {name: masked(member) for name, member in value.items()}
-        case list():
-            return [masked(element) for element in value]
-        case str():
-            return ASSET.sub("<asset>", value)
-        case _:
-            return value
-
-
-def snapshot(assembly: Assembly, stack: str) -> str:
-    template = masked(assembly.template(stack))
-    for resource in template["Resources"].values():
-        if resource["Type"] == "AWS::StepFunctions::StateMachine":
-            resource["Properties"]["DefinitionString"] = masked(assembly.definition(stack))
-    return json.dumps(template, indent=2) + "\n"
+from tests.helpers.templates.reading import SITES, STACKS
+from tests.helpers.templates.snapshots import SNAPSHOTS, masked, snapshot
 
 
 @pytest.mark.parametrize("stack", [*STACKS, *SITES])
 def test_a_template_is_as_reviewed(stack: str, request: pytest.FixtureRequest) -> None:
     file = SNAPSHOTS / f"{stack}.json"
     found = snapshot(request.getfixturevalue("sites" if stack in SITES else "aws"), stack)
-    if request.config.getoption("--rewrite-snapshots"):
-        file.parent.mkdir(exist_ok=True)
-        file.write_text(found)
     assert found == file.read_text(), (
-        "the template changed: if that was meant, `make snapshots` and review the difference"
+        "the template changed: if that was meant, `make generate` and review the difference"
     )
 
 

@@ -70,8 +70,7 @@ from edgetrain.stores.rows import TableRows
 from edgetrain.stores.run_context import site_store
 from edgetrain.stores.s3 import S3ObjectStore, S3Writer
 from edgetrain.stores.state_table import DynamoStateTable
-from tests.infrastructure.reading import FEDERATED, Assembly, grants
-from tests.unit.fakes.contributions import (
+from tests.helpers.fakes.contributions import (
     Contributors,
     MemoryTasks,
     create_state_table,
@@ -79,11 +78,11 @@ from tests.unit.fakes.contributions import (
     one_at_a_time,
     update_of,
 )
-from tests.unit.fakes.echoes import detections
-from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
-from tests.unit.rounds.conftest import ARN, RUN, Federation, put_data, put_program
-from tests.unit.rounds.test_promote_result import as_if_frozen
-from tests.unit.rounds.test_run_quality import as_detector
+from tests.helpers.fakes.echoes import detections
+from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
+from tests.helpers.rounds.federation import ARN, RUN, Federation, put_data, put_program
+from tests.helpers.rounds.models import as_detector, as_if_frozen
+from tests.helpers.templates.reading import FEDERATED, Assembly, grants
 
 REGION, SITE = "eu-central-1", "north"
 #: With the tests' settings of moto (tests/conftest.py), a bucket is not part of the host's name.

@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.stores.rows import EXPIRES
-from tests.infrastructure.reading import FEDERATED, STORAGE, Assembly, statements, text
+from tests.helpers.templates.reading import FEDERATED, STORAGE, Assembly, statements, text
 
 BUCKETS = ("DataBucket", "RunsBucket", "ModelsBucket")
 STATEFUL = {"AWS::S3::Bucket", "AWS::S3::BucketPolicy", "AWS::DynamoDB::Table", "AWS::KMS::Key"}

@@ -1,9 +1,6 @@
 """Run app.py as its users do: in its own process, with the deployed layers."""
 
 import json
-import os
-import subprocess
-import sys
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -17,30 +14,11 @@ from edgetrain.deployment.targets import make_target
 from edgetrain.errors import UsageError
 from stacks.packaging.serving import build_serving
 from stacks.project import PROJECT
-from tests.infrastructure.conftest import SITE_POLICY, STAND_IN_LABELS
-from tests.infrastructure.reading import SITE, STACKS, Assembly
-from tests.infrastructure.test_snapshots import snapshot
-from tests.slow import slow_except
-
-#: No account, no region, and an invalid package index, in case a download is attempted.
-OFFLINE = {
-    "AWS_EC2_METADATA_DISABLED": "true",
-    "PIP_NO_INDEX": "1",
-    "PIP_FIND_LINKS": "",
-    "PIP_CONFIG_FILE": os.devnull,
-    "HTTPS_PROXY": "http://127.0.0.1:9",
-    "HTTP_PROXY": "http://127.0.0.1:9",
-}
-
-
-def start_app(folder: Path, *, validates: bool = True, **context: str) -> subprocess.Popen[str]:
-    """Start app.py. With `validates`, the CDK checks templates for AWS by its own rules, which takes half of the time."""
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "PIP_", "CDK_"))}
-    environment |= {"CDK_OUTDIR": str(folder), "CDK_CONTEXT_JSON": json.dumps(context)} | OFFLINE
-    if not validates or context.get("target") == "host":  # as the embedded cloud synthesises it
-        environment["CDK_VALIDATION"] = "false"
-    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-    return subprocess.Popen([sys.executable, "app.py"], cwd=PROJECT, env=environment, text=True, **pipes)
+from tests.helpers.slow import slow_except
+from tests.helpers.templates.app import start_app
+from tests.helpers.templates.assemblies import SITE_POLICY, STAND_IN_LABELS
+from tests.helpers.templates.reading import SITE, STACKS, Assembly
+from tests.helpers.templates.snapshots import snapshot
 
 
 def contents(folder: Path) -> dict[str, bytes]:

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from edgetrain.deployment.targets import host_target
-from tests.infrastructure.reading import EDGE, FEDERATED, IDENTITY, INFERENCE, OBSERVABILITY, STORAGE, Assembly
+from tests.helpers.templates.reading import EDGE, FEDERATED, IDENTITY, INFERENCE, OBSERVABILITY, STORAGE, Assembly
 
 #: Stacks with functions.
 WITH_FUNCTIONS = (FEDERATED, EDGE)

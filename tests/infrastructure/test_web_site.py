@@ -5,7 +5,7 @@ import re
 import pytest
 
 from edgetrain.errors import UsageError
-from tests.infrastructure.reading import EDGE, Assembly, statements, text
+from tests.helpers.templates.reading import EDGE, Assembly, statements, text
 
 #: A part of a policy that allows no requests.
 WORDS = {"'self'", "'none'", "'wasm-unsafe-eval'", "blob:", "data:"}

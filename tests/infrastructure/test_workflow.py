@@ -9,7 +9,7 @@ import pytest
 from edgetrain import contracts, errors, limits
 from edgetrain.contracts import Contract
 from edgetrain.reporting.costs import STATES_OF_A_ROUND, STATES_OF_A_RUN
-from tests.infrastructure.reading import FEDERATED, Assembly, states, text
+from tests.helpers.templates.reading import FEDERATED, Assembly, states, text
 
 #: State that calls a function -> the state's input, and the function's input.
 TASKS: dict[str, tuple[type[Contract] | None, type[Contract]]] = {

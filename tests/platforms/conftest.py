@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.integration.federation.conftest import Player
-from tests.session_cloud import Cloud
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.session import Cloud
 
 
 @pytest.fixture(scope="session")

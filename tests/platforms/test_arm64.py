@@ -10,13 +10,13 @@ from sklearn.datasets import load_digits
 from edgetrain.runtime.native.library import file_name
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.registry import get_task
-from tests.integration.cli.conftest import Shell
-from tests.integration.federation.conftest import TASK, Player
-from tests.platforms import arithmetic
-from tests.platforms.emulator import Arm64, installed
-from tests.platforms.masked_runs import check_masked_round, open_masked_round
-from tests.unit.engines import reference
-from tests.unit.engines.table import PLANNED
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.shell import Shell
+from tests.helpers.engines import reference
+from tests.helpers.engines.table import PLANNED
+from tests.helpers.platforms import arithmetic
+from tests.helpers.platforms.emulator import Arm64, installed
+from tests.helpers.platforms.masked_runs import check_masked_round, open_masked_round
 
 # The first test that needs them also waits for the downloads, the wheel or the deployment.
 pytestmark = pytest.mark.timeout(1200)
@@ -81,7 +81,7 @@ def test_the_engine_in_c_equals_tensorflow_for_the_whole_table(arm64: Arm64, lib
     """The child also compares the optimisers and DP-SGD with NumPy's, and runs the fuzzer."""
     for name in PLANNED:
         reference.case(name).save(tmp_path / name)
-    child = ("-m", "tests.unit.engines.child", library, 0, FUZZED_PLANS, *sorted(tmp_path.iterdir()))
+    child = ("-m", "tests.helpers.engines.child", library, 0, FUZZED_PLANS, *sorted(tmp_path.iterdir()))
     assert json.loads(arm64.python(*child, with_tests=True))["run"] > FUZZED_PLANS // 5
 
 

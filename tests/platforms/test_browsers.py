@@ -13,13 +13,13 @@ from edgetrain.sdk.cloud.web_site import publish_site
 from edgetrain.sdk.models.pretrained import register_first_detector
 from edgetrain.sdk.users.accounts import invite
 from edgetrain.sdk.users.sign_in import connect_sign_in
-from localcloud.tests.waiting import eventually
-from tests.integration.cli.conftest import Shell
-from tests.integration.federation.conftest import TASK, Player
-from tests.platforms.drivers import BROWSERS, PATIENCE_SECONDS, screen
-from tests.platforms.masked_runs import check_masked_round, open_masked_round
-from tests.platforms.tab import Tab
-from tests.session_cloud import Cloud, say
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.session import Cloud, say
+from tests.helpers.cloud.shell import Shell
+from tests.helpers.platforms.drivers import BROWSERS, PATIENCE_SECONDS, screen
+from tests.helpers.platforms.masked_runs import check_masked_round, open_masked_round
+from tests.helpers.platforms.tab import Tab
 
 # The first test also waits for the deployment and the web app's build.
 pytestmark = pytest.mark.timeout(1200)

@@ -17,9 +17,9 @@ from edgetrain.cli.demos import photographs
 from edgetrain.deployment import process
 from edgetrain.support.user_cache import writable_folder
 from localcloud import system
-from localcloud.tests.waiting import eventually
-from tests.integration.cli.conftest import Shell, family, left_over
-from tests.platforms import without_linux
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cloud.shell import Shell, family, left_over
+from tests.helpers.platforms import without_linux
 
 FEDERATE = ("federate", "--task", "digits", "--clients-per-round", "3", "--seed", "1")
 

@@ -6,14 +6,12 @@ import json
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 import edgetrain
 from edgetrain.moved import MOVED
-
-ROOT = Path(__file__).parents[2]
+from tests.helpers.project import ROOT
 
 
 def test_every_public_name_exists_and_is_described():

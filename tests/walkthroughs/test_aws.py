@@ -20,8 +20,8 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
 from edgetrain.sdk.runs.records import read_run
 from localcloud.proxies import reached_directly
-from tests.session_cloud import PROJECT
-from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
+from tests.helpers.project import ROOT
+from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 NEW_ACCOUNT_CONCURRENCY = 10
 SETUP = "edgetrain setup --operator ada --cloud aws"
@@ -73,9 +73,9 @@ def reader(account: Connection, tmp_path: Path) -> Reader:
 
 def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reader, account: Connection) -> None:
     def share_layers(_printed: str) -> None:
-        (PROJECT / "build" / "layers").mkdir(parents=True, exist_ok=True)
+        (ROOT / "build" / "layers").mkdir(parents=True, exist_ok=True)
         (reader.folder / "build").mkdir()
-        (reader.folder / "build" / "layers").symlink_to(PROJECT / "build" / "layers")
+        (reader.folder / "build" / "layers").symlink_to(ROOT / "build" / "layers")
 
     def in_the_consoles(printed: str) -> None:
         lines = dict(re.findall(r"^([A-Z][a-z ]+): +(.+)$", printed, re.MULTILINE))

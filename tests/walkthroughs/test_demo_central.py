@@ -5,11 +5,11 @@ device.
 import json
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-PROJECT = Path(__file__).parents[2]
+from tests.helpers.project import ROOT
+
 #: A small number of scenes and epochs, after which a detector finds something. `make demo-central` uses more.
 SMALL = ("--scenes", "700", "--epochs", "4", "--batch-size", "8")
 #: Timeout in seconds, far above the usual duration.
@@ -19,7 +19,7 @@ PATIENCE_SECONDS = 1_500
 @pytest.mark.timeout(PATIENCE_SECONDS + 60)
 def test_a_device_sees_more_after_its_pictures_were_corrected(tmp_path):
     command = [sys.executable, "-m", "edgetrain.cli", "demo", "central", "--out", str(tmp_path), *SMALL, "--json"]
-    done = subprocess.run(command, cwd=PROJECT, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
     assert done.returncode == 0, done.stderr
     output = json.loads(done.stdout)
     assert (output["first"]["status"], output["second"]["status"]) == ("PROMOTED", "PROMOTED")

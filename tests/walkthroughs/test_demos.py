@@ -11,7 +11,7 @@ from PIL import Image
 
 from edgetrain.cli.demos.photographs import PHOTOGRAPHS
 from edgetrain.deployment import process
-from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, family, left_over, wait_for
+from tests.helpers.cloud.shell import PATIENCE_SECONDS, Shell, family, left_over, wait_for
 
 PAGES = ("page-camera", "page-this-device", "page-phone")
 

@@ -11,8 +11,8 @@ from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.stores.deletions import content_of
 from stacks.project import PROJECT
-from tests.infrastructure.test_synth import start_app
-from tests.walkthroughs.test_cdk import Deployer
+from tests.helpers.templates.app import start_app
+from tests.helpers.walkthroughs.deployer import Deployer
 
 TWO_DAYS_LATER = """
 import functools, time

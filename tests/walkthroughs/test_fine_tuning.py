@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 SECTION = "Train a layer behind a frozen network"
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from edgetrain.deployment import process
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 
 @pytest.fixture

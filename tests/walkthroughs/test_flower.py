@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.walkthroughs.environments import PROJECT, python_with
+from tests.helpers.project import ROOT
+from tests.helpers.walkthroughs.environments import python_with
 
 CLIENT_FN = """import numpy as np
 from flwr.client import NumPyClient
@@ -44,7 +45,7 @@ def _without_telemetry(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_the_example_ends_where_flowers_fedavg_does(python: Path) -> None:
-    words = python, Path(__file__).with_name("beside_flower.py"), PROJECT / "examples/flower_app/flower_digits.py"
+    words = python, Path(__file__).with_name("beside_flower.py"), ROOT / "examples/flower_app/flower_digits.py"
     found = json.loads(subprocess.check_output(words))
     assert found["difference"] < 1e-6
     assert found["edgetrain"] == pytest.approx(found["flower"], abs=1e-6)
@@ -61,4 +62,4 @@ def test_an_app_with_a_client_fn_runs_with_its_mods_and_its_lifespan(python: Pat
 
 def test_the_tests_of_the_stand_in_pass_with_flower_itself(python: Path) -> None:
     words = python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/unit/runtime/test_flower_apps.py"
-    subprocess.run([*words, "-k", "configurations or fault"], check=True, cwd=PROJECT)
+    subprocess.run([*words, "-k", "configurations or fault"], check=True, cwd=ROOT)

@@ -3,7 +3,7 @@
 import re
 
 from edgetrain.cli.cloud import stop_cloud
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 
 def test_a_reader_trains_with_two_hospitals(tmp_path) -> None:

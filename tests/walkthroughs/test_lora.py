@@ -4,7 +4,7 @@ import re
 
 from safetensors.numpy import load_file
 
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 
 def test_a_reader_adapts_a_model_and_sends_only_the_adapters(tmp_path) -> None:

@@ -15,8 +15,8 @@ from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.records import list_runs, read_run
 from stacks.project import PROJECT
-from tests.infrastructure.test_synth import start_app
-from tests.walkthroughs.notebook_reader import outputs, pictures, read, run
+from tests.helpers.templates.app import start_app
+from tests.helpers.walkthroughs.notebook_reader import outputs, pictures, read, run
 
 STACKS = ["EdgetrainFederated", "EdgetrainCentral"]
 

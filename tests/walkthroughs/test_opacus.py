@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.walkthroughs.environments import python_with
-from tests.walkthroughs.test_own_trainer import output_of
+from tests.helpers.walkthroughs.environments import output_of, python_with
 
 
 @pytest.fixture(scope="module")

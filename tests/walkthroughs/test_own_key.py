@@ -7,9 +7,9 @@ from edgetrain.deployment import embedded, process
 from edgetrain.deployment.packaging.layers import build_layers
 from edgetrain.deployment.targets import make_target
 from stacks.project import PROJECT
-from tests.infrastructure.test_synth import start_app
-from tests.integration.grants.roles import Roles
-from tests.walkthroughs.test_cdk import Deployer
+from tests.helpers.cloud.roles import Roles
+from tests.helpers.templates.app import start_app
+from tests.helpers.walkthroughs.deployer import Deployer
 
 
 def test_a_run_has_the_required_access_to_the_key_and_fails_without_it(tmp_path: Path) -> None:

@@ -1,13 +1,13 @@
 """The examples of docs/own_trainer.md, in a separate environment that adds PyTorch to the packages of the tests."""
 
-import json
 import os
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests.walkthroughs.environments import PROJECT, python_with
+from tests.helpers.project import ROOT
+from tests.helpers.walkthroughs.environments import output_of, python_with
 
 
 @pytest.fixture(scope="module")
@@ -15,22 +15,16 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return python_with(tmp_path_factory.mktemp("torch"), "torch==2.13.0", "onnxscript==0.7.2")
 
 
-def output_of(*words: str | Path) -> dict:
-    return json.loads(
-        subprocess.check_output(words, env={**os.environ, "CUDA_VISIBLE_DEVICES": "", "OMP_NUM_THREADS": "1"})
-    )
-
-
 @pytest.mark.parametrize("name", ["torch_digits.py", "sklearn_digits.py"])
 def test_an_example_is_short_and_learns(python: Path, name: str) -> None:
-    file = PROJECT / "examples/own_trainer" / name
+    file = ROOT / "examples/own_trainer" / name
     assert len(file.read_text().splitlines()) < 60
     run = output_of(python, "-m", "edgetrain", "simulate", "--task", file, "--rounds", "15", "--json")
     assert run["rounds"][-1]["metrics"]["accuracy"] > 0.75
 
 
 def test_the_network_loads_its_state_dict_and_its_export_answers_alike(python: Path, tmp_path: Path) -> None:
-    file = PROJECT / "examples/own_trainer/torch_digits.py"
+    file = ROOT / "examples/own_trainer/torch_digits.py"
     output_of(python, "-m", "edgetrain", "simulate", "--task", file, "--rounds", "2", "--out", tmp_path, "--json")
     script = """import runpy, sys, edgetrain, torch
 from safetensors.torch import load_file

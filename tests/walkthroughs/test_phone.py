@@ -3,14 +3,17 @@
 import re
 
 from edgetrain.deployment import process
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 
 def test_a_reader_lets_a_phone_join(tmp_path):
     cloud = tmp_path / "cloud"
     try:
         reader = Reader.of("raspberry_pi.md", tmp_path, cloud, section="Train with your phone")
-        instead = {"edgetrain up ": "edgetrain up --port 0 ", "edgetrain web share": "python -m tests.e2e.phone"}
+        instead = {
+            "edgetrain up ": "edgetrain up --port 0 ",
+            "edgetrain web share": "python -m tests.helpers.browser.phone",
+        }
         printed = reader.follow(left_out=("edgetrain down ",), instead=instead)
     finally:
         process.stop(cloud)

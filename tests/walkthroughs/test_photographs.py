@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from edgetrain.deployment import process
-from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
+from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 from tools.coins import write_set
 
 UP = {"edgetrain up ": "edgetrain up --port 0 --no-web "}

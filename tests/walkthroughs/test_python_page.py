@@ -2,7 +2,7 @@
 
 import re
 
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 
 def test_the_page(tmp_path):

@@ -15,8 +15,8 @@ from dataclasses import replace
 import pytest
 
 from edgetrain.deployment import process
-from tests.integration.cli.conftest import wait_for
-from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
+from tests.helpers.cloud.shell import wait_for
+from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 HOME = "/var/lib/edgetrain"
 ROUNDS = 8

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from edgetrain.deployment import process
-from tests.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
+from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
 #: Reduced parameters: test_demo_central.py checks the quality of a detector.
 LESS = {"--generate 700": "--generate 100", "--epochs 8": "--epochs 1", "night.py 40": "night.py 4"}

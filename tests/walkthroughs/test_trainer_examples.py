@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from PIL import Image, ImageDraw
 
-from tests.walkthroughs.environments import PROJECT, python_with
-from tests.walkthroughs.test_own_trainer import output_of
+from tests.helpers.project import ROOT
+from tests.helpers.walkthroughs.environments import output_of, python_with
 
 
 def write_play(file: Path) -> None:
@@ -41,7 +41,7 @@ def draw_labs(folder: Path) -> None:
 @pytest.fixture(scope="module")
 def found(tmp_path_factory: pytest.TempPathFactory) -> dict:
     python = python_with(tmp_path_factory.mktemp("peft"), "torch==2.13.0", "transformers==5.27.1", "peft==0.22.0")
-    folder = shutil.copytree(PROJECT / "examples/own_trainer", tmp_path_factory.mktemp("trainers") / "examples")
+    folder = shutil.copytree(ROOT / "examples/own_trainer", tmp_path_factory.mktemp("trainers") / "examples")
     write_play(folder / "play.txt")
     subprocess.run([python, "language/prepare.py", "play.txt", "2"], cwd=folder, check=True)
     subprocess.run([python, "trees/prepare.py"], cwd=folder, check=True)
@@ -53,7 +53,7 @@ def found(tmp_path_factory: pytest.TempPathFactory) -> dict:
     words = [
         word for name, (data, rounds) in runs.items() for word in (folder / f"{name}.py", folder / data, str(rounds))
     ]
-    return dict(zip(runs, output_of(python, "-m", "tests.walkthroughs.plain_examples", *words), strict=True))
+    return dict(zip(runs, output_of(python, "-m", "tests.helpers.walkthroughs.plain_examples", *words), strict=True))
 
 
 @pytest.mark.timeout(3000)

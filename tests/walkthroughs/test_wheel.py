@@ -25,8 +25,8 @@ from edgetrain.deployment.uv import uv_command, uv_environment
 from edgetrain.runtime.native.build import TARGETS
 from edgetrain.runtime.native.library import file_name
 from edgetrain.sdk.runs.documents import RunDocument
+from tests.helpers.project import ROOT
 
-PROJECT = Path(__file__).parents[2]
 PACKED = "edgetrain/deployment/packed/"
 #: Prints where Python finds each package of this checkout.
 WHERE = """
@@ -105,7 +105,7 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("wheel")
     subprocess.run(
         uv_command("build", "--quiet", "--wheel", "--out-dir", str(folder)),
-        cwd=PROJECT,
+        cwd=ROOT,
         env=uv_environment(),
         check=True,
     )
@@ -121,7 +121,7 @@ def installation(wheel: Path, pytestconfig: pytest.Config, tmp_path_factory: pyt
         (user.folder / name).mkdir()
     subprocess.run(uv_command("venv", "--quiet", "--python", sys.executable, str(user.folder / "venv")), check=True)
     if pytestconfig.getoption("--lowest-versions"):
-        user.install(wheel, "--resolution", "lowest-direct", "--requirement", PROJECT / "pyproject.toml")
+        user.install(wheel, "--resolution", "lowest-direct", "--requirement", ROOT / "pyproject.toml")
         assert not above_their_bounds(user.versions()), "these lower bounds cannot be installed together: raise them"
     else:
         user.install(wheel)
@@ -135,7 +135,7 @@ def installation(wheel: Path, pytestconfig: pytest.Config, tmp_path_factory: pyt
 
 def above_their_bounds(versions: Mapping[str, str]) -> dict[str, str]:
     """Return the direct dependencies whose installed version is not their lower bound."""
-    declared = map(Requirement, tomllib.loads((PROJECT / "pyproject.toml").read_text())["project"]["dependencies"])
+    declared = map(Requirement, tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"])
     return {
         one.name: versions[one.name]
         for one in declared
@@ -147,9 +147,9 @@ def above_their_bounds(versions: Mapping[str, str]) -> dict[str, str]:
 def share(application: Path) -> None:
     """Copy this checkout's layers and npm packages to an application, so that they are not downloaded again."""
     for name in ("build/layers", "node_modules"):
-        (PROJECT / name).mkdir(parents=True, exist_ok=True)
+        (ROOT / name).mkdir(parents=True, exist_ok=True)
         (application / name).parent.mkdir(exist_ok=True)
-        (application / name).symlink_to(PROJECT / name)
+        (application / name).symlink_to(ROOT / name)
 
 
 def test_the_wheel_has_the_whole_application_and_nothing_else(wheel: Path) -> None:
@@ -163,7 +163,7 @@ def test_the_wheel_has_the_whole_application_and_nothing_else(wheel: Path) -> No
 
 def test_the_demonstration(installation: Installation) -> None:
     found = installation.run("python", "-c", WHERE)
-    assert str(PROJECT) not in found
+    assert str(ROOT) not in found
     run = RunDocument.model_validate(json.loads(installation.run("edgetrain", "demo", "--json")))
     assert (run.status, len(run.rounds)) == ("SUCCEEDED", 10)
     assert [path.name for path in (installation.folder / "work").iterdir()] == ["build"]
@@ -201,7 +201,7 @@ def test_the_cdk_synthesises_a_customised_application(installation: Installation
 
 def test_the_construct_trains_and_serves_in_an_application_of_ones_own(installation: Installation) -> None:
     shop = installation.folder / "shop"
-    shutil.copytree(PROJECT / "examples" / "own_application", shop, ignore=shutil.ignore_patterns(".*", "cdk.out"))
+    shutil.copytree(ROOT / "examples" / "own_application", shop, ignore=shutil.ignore_patterns(".*", "cdk.out"))
     (shop / "stacks").mkdir()  # as many CDK projects have
     cloud = ("--data-dir", str(shop / ".edgetrain"))
     python = installation.folder / "venv" / "bin" / "python"

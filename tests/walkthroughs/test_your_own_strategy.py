@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.walkthroughs.page_reader import Reader
 
 RESULT = r"^run .*loss ([\d.]+), accuracy ([\d.]+)\)$"
 

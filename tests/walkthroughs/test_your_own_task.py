@@ -5,8 +5,8 @@ import json
 import pytest
 
 from edgetrain.sdk.runs.records import read_run
-from tests.session_cloud import Cloud
-from tests.walkthroughs.page_reader import Reader
+from tests.helpers.cloud.session import Cloud
+from tests.helpers.walkthroughs.page_reader import Reader
 
 #: The session's cloud is already running, and continues for other tests.
 LEFT_OUT = ("edgetrain up ", "edgetrain down ")

@@ -1,4 +1,4 @@
-/** Reads the golden vectors that `python -m tools.golden` writes. */
+/** Reads the golden vectors that `make generate` writes. */
 
 import { readFileSync } from "node:fs";
 import { expect } from "vitest";

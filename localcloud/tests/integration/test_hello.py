@@ -14,7 +14,7 @@ import urllib3
 
 from localcloud import process
 from localcloud.application import deployed
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.waiting import eventually
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "hello"
 

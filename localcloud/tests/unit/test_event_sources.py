@@ -16,7 +16,7 @@ from localcloud.iam.composed import Iam
 from localcloud.iam.iam_api import IamApi
 from localcloud.loopback import Loopback
 from localcloud.moto_app import MotoApplication
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.waiting import eventually
 
 TRUST = {"Effect": "Allow", "Principal": {"Service": "lambda.amazonaws.com"}, "Action": "sts:AssumeRole"}
 CONSUME = {

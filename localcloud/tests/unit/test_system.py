@@ -12,8 +12,8 @@ import psutil
 import pytest
 
 from localcloud import children, system
-from localcloud.tests.mechanisms import BOTH
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.mechanisms import BOTH
+from localcloud.tests.helpers.waiting import eventually
 
 WAITS = [sys.executable, "-c", "import sys; sys.stdin.read()", "a wörd"]
 on_linux = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has both mechanisms")

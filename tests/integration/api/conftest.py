@@ -4,8 +4,8 @@ from functools import cache
 
 import pytest
 
-from tests.integration.api import tokens
-from tests.session_cloud import throttled_route
+from tests.helpers.cloud import tokens
+from tests.helpers.cloud.session import throttled_route
 
 
 @pytest.fixture

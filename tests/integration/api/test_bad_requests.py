@@ -1,4 +1,4 @@
-"""Send the table of bad requests (tests/unit/api/bad_requests.py) over HTTP, through gateway, function and endpoint."""
+"""Send the table of bad requests (tests/helpers/api/bad_requests.py) over HTTP, through gateway, function and endpoint."""
 
 import http.client
 import json
@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.unit.api.bad_requests import ROWS
+from tests.helpers.api.bad_requests import ROWS
 
 GATEWAY = {401: "Unauthorized", 403: "Forbidden", 404: "Not Found", 413: "Request Entity Too Large"}
 #: Some requests also go through the web app's host, where CloudFront forwards them to the gateway.

@@ -9,8 +9,8 @@ from edgetrain import keys
 from edgetrain.federated.weights import encode
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.reporter import SILENT
-from tests.unit.fakes.api import FakeVersions
-from tests.unit.fakes.trainers import ONNX_EXPORT, TRAINER, X, simulated
+from tests.helpers.fakes.api import FakeVersions
+from tests.helpers.fakes.trainers import ONNX_EXPORT, TRAINER, X, simulated
 
 pytestmark = pytest.mark.slow
 #: Functions remember versions, so no other test may use this name.

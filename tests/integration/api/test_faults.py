@@ -14,9 +14,9 @@ from edgetrain.cli.demos.photographs import photograph
 from edgetrain.deployment import process
 from edgetrain.errors import ApiUnavailable
 from edgetrain.sdk.feedback.access import connect_feedback
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.deployed_devices import enrolled_device
-from tests.session_cloud import throttled_function
+from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
+from tests.helpers.cloud.devices import enrolled_device
+from tests.helpers.cloud.session import throttled_function
 
 PICTURE = photograph("chelsea")
 

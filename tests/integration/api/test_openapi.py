@@ -8,11 +8,12 @@ import pytest
 
 from edgetrain.api.openapi import SCOPES, document, text_of
 from edgetrain.deployment.node import node_environment
-from tests.integration.federation.conftest import Player
-from tests.session_cloud import PROJECT, throttled_function
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.session import throttled_function
+from tests.helpers.project import ROOT
 from tools import postman
 
-NEWMAN = PROJECT / "node_modules" / "newman" / "bin" / "newman.js"
+NEWMAN = ROOT / "node_modules" / "newman" / "bin" / "newman.js"
 #: Checks of Schemathesis that cannot succeed, with the reason. All others run.
 LEFT_OUT = {
     "positive_data_acceptance": "text that fits the schema of `file` is not yet an image: only its bytes say",
@@ -39,7 +40,7 @@ def test_the_copy_in_the_documentation_equals_the_served_one(api):
 
 
 def test_the_collection_is_current():
-    """If this fails, run `make postman`."""
+    """If this fails, run `make generate`."""
     assert postman.COLLECTION.read_text(encoding="utf-8") == postman.collection(postman.OPENAPI)
 
 

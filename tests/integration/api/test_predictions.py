@@ -15,8 +15,8 @@ from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.reporter import SILENT
 from edgetrain.tables import Category, Columns, Number
 from edgetrain.tasks.builtin.objects import pretrained_files
-from tests.unit.fakes.api import FakeVersions
-from tests.unit.fakes.predictors import spec_for
+from tests.helpers.fakes.api import FakeVersions
+from tests.helpers.fakes.predictors import spec_for
 
 TABLE, DETECTOR, WAITING = "api-table", "api-detector", "api-waiting"
 CSV = "Größe;Line\r\n81,5;Süd\r\n-3;Nord\r\n"

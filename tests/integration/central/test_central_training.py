@@ -13,7 +13,7 @@ from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.trainings import Trainings, connect_trainings, ended, follow, start_training
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
-from tests.session_cloud import Cloud
+from tests.helpers.cloud.session import Cloud
 
 TASK, MODEL = "digits", "mlp"
 #: A learning rate too low to learn anything within an epoch.

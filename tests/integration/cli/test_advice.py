@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.cli.conftest import Shell
+from tests.helpers.cloud.shell import Shell
 
 pytestmark = pytest.mark.slow
 

@@ -13,10 +13,11 @@ from jsonschema import validate
 from edgetrain.cli.demos import photographs
 from edgetrain.detection.pictures import read_picture
 from edgetrain.sdk.cloud.connection import Connection
-from tests.integration.cli.conftest import PATIENCE_SECONDS, PROJECT, wait_for
+from tests.helpers.cloud.shell import PATIENCE_SECONDS, wait_for
+from tests.helpers.project import ROOT
 
-REFERENCE = PROJECT / "docs" / "reference"
-EXAMPLE = PROJECT / "examples" / "recompute_round.py"
+REFERENCE = ROOT / "docs" / "reference"
+EXAMPLE = ROOT / "examples" / "recompute_round.py"
 
 
 def valid(document, name):

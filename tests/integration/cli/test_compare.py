@@ -7,9 +7,10 @@ import pytest
 from jsonschema import validate
 
 from edgetrain.sdk.runs.comparison_documents import ComparisonDocument
-from tests.integration.cli.conftest import PROJECT, Shell
+from tests.helpers.cloud.shell import Shell
+from tests.helpers.project import ROOT
 
-SCHEMA = PROJECT / "docs" / "reference" / "comparison.schema.json"
+SCHEMA = ROOT / "docs" / "reference" / "comparison.schema.json"
 
 
 @pytest.fixture(scope="module")

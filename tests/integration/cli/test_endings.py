@@ -10,7 +10,7 @@ import pytest
 from edgetrain.cli.demos import central_baseline
 from edgetrain.deployment import process
 from edgetrain.errors import RunFailed
-from tests.integration.cli.conftest import PATIENCE_SECONDS, family, left_over, wait_for
+from tests.helpers.cloud.shell import PATIENCE_SECONDS, family, left_over, wait_for
 
 
 @pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])

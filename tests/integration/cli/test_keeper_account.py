@@ -7,7 +7,7 @@ from botocore.exceptions import ClientError
 
 from edgetrain.sdk.cloud.accounts import account_of, connect_account
 from edgetrain.sdk.cloud.connection import Connection
-from tests.integration.cli.conftest import Shell, family, left_over
+from tests.helpers.cloud.shell import Shell, family, left_over
 
 FIRST, KEEPER, THIRD = "123456789012", "222233334444", "555566667777"
 STACK = "EdgetrainMaskKeeper"

@@ -7,9 +7,9 @@ import pytest
 
 from edgetrain.sdk.cloud.clouds import find_connection
 from edgetrain.sdk.cloud.federation import connect
-from tests.integration.cli.conftest import PATIENCE_SECONDS, Shell, wait_for
-from tests.integration.federation.conftest import Player
-from tests.session_cloud import Cloud
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.session import Cloud
+from tests.helpers.cloud.shell import PATIENCE_SECONDS, Shell, wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -5,9 +5,9 @@ import json
 import requests
 from jsonschema import validate
 
-from tests.integration.cli.conftest import PROJECT
+from tests.helpers.project import ROOT
 
-SCHEMA = PROJECT / "docs" / "reference" / "published.schema.json"
+SCHEMA = ROOT / "docs" / "reference" / "published.schema.json"
 
 
 def test_up_has_published_the_web_app(shell):

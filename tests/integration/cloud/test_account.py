@@ -10,7 +10,7 @@ from edgetrain.sdk.cloud import retained
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.removal import deployed_stacks, left_behind, remove
 from localcloud import process
-from localcloud.tests.integration.cloud.conftest import ROLE
+from localcloud.tests.helpers.empty_cloud import ROLE
 
 STAYS = {"DeletionPolicy": "Retain"}
 STORAGE = {

@@ -16,7 +16,7 @@ from joserfc.jwk import KeySet
 from edgetrain.sdk.users import accounts as users
 from edgetrain.sdk.users.sign_in import SignIn, connect_sign_in
 from edgetrain.sdk.users.tokens import fetch_token
-from tests.integration.cli.conftest import Shell
+from tests.helpers.cloud.shell import Shell
 
 SECONDS = 30
 

@@ -16,9 +16,9 @@ from edgetrain.deployment import process
 from edgetrain.deployment.process import RunningCloud
 from edgetrain.sdk.cloud.web_site import Site, SitePublisher
 from localcloud.place import LOOPBACK
-from localcloud.tests.integration.cloud.conftest import make_client
-from localcloud.tests.unit.cloudfront.conftest import site_template
-from tests.session_cloud import DeployedApi
+from localcloud.tests.helpers.cloudfront import site_template
+from localcloud.tests.helpers.empty_cloud import make_client
+from tests.helpers.cloud.session import DeployedApi
 
 STACK = "Site"
 SCRIPT = "export const a = 1;\n" * 500

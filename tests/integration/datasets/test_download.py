@@ -18,8 +18,8 @@ from edgetrain.datasets.public.download import downloaded
 from edgetrain.errors import DatasetUnavailable
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.box_sets import write_files
-from tests.unit.fakes.public import small_dataset
+from tests.helpers.fakes.box_sets import write_files
+from tests.helpers.fakes.public import small_dataset
 
 
 def quietly(_title):

@@ -11,7 +11,7 @@ import pytest
 import edgetrain
 from edgetrain.datasets.public import catalogue as public
 from edgetrain.errors import DatasetUnavailable
-from tests.unit.fakes.public_files import small_files
+from tests.helpers.fakes.public_files import small_files
 
 FIRST, SECOND, THIRD, FOURTH = public.MNIST.digests
 

@@ -23,8 +23,8 @@ from edgetrain.detection.detections import Detection
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.reporter import SILENT
-from tests.integration.devices.traces import Traces, contents
-from tests.session_cloud import Cloud
+from tests.helpers.cloud.session import Cloud
+from tests.helpers.cloud.traces import Traces, contents
 
 pytestmark = pytest.mark.slow
 

@@ -24,8 +24,9 @@ from edgetrain.stores.central.feedback import FeedbackStore
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.rows import TableRows
 from edgetrain.tasks.builtin import objects
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.session_cloud import PROJECT, DeployedApi
+from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
+from tests.helpers.cloud.session import DeployedApi
+from tests.helpers.project import ROOT
 
 pytestmark = pytest.mark.slow
 
@@ -114,7 +115,7 @@ class Machine:
 
     def _environment(self) -> dict[str, str]:
         own = {"EDGETRAIN_DATA_DIR": str(self.api.cloud.data_dir), "EDGETRAIN_DEVICE_DIR": str(self.folder)}
-        return {**os.environ, **own, "PYTHONPATH": str(PROJECT)}
+        return {**os.environ, **own, "PYTHONPATH": str(ROOT)}
 
 
 @pytest.fixture

@@ -17,8 +17,8 @@ from edgetrain.sdk.cloud.federation import connect
 from edgetrain.support.architectures import this_architecture
 from tests.account.page import MEASURED
 from tests.account.stacks import arm_prefix
-from tests.integration.federation.conftest import Player
-from tests.target import MOST_CLIENTS, in_an_account
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.target import MOST_CLIENTS, in_an_account
 
 Record = Callable[[str, object], None]
 #: A small run that the two architectures have in common.

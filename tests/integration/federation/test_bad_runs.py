@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from edgetrain.sdk.runs.records import state_of
-from tests.integration.federation.conftest import Player
+from tests.helpers.cloud.player import Player
 
 
 @pytest.mark.account("Refused: wrong input, by its field")

@@ -7,7 +7,7 @@ from edgetrain.contracts import EvaluatedRound
 from edgetrain.runtime.metrics.evaluation import spread_of
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.stores.base import read_record
-from tests.integration.federation.conftest import TASK, Player
+from tests.helpers.cloud.player import TASK, Player
 
 
 def test_a_run_reports_its_models_metrics_on_clients(player: Player) -> None:

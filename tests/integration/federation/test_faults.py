@@ -10,7 +10,7 @@ from edgetrain import keys
 from edgetrain.contracts import Receipt
 from edgetrain.federated import weights
 from edgetrain.sdk.runs.records import state_of
-from tests.integration.federation.conftest import Player
+from tests.helpers.cloud.player import Player
 
 Once = Callable[[str], str]
 

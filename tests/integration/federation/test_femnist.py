@@ -15,9 +15,9 @@ from edgetrain.sdk.documents import ImportDocument
 from edgetrain.sdk.runs.documents import RunDocument
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
-from tests.integration.cli.conftest import Shell
-from tests.integration.federation.conftest import Player
-from tests.unit.fakes import leaf
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.shell import Shell
+from tests.helpers.fakes import leaf
 
 TASK = "femnist"
 #: LEAF's own network is of the same kind, but 56 times as large.

@@ -6,8 +6,8 @@ import pytest
 
 from edgetrain.cli.doctor.account import Wanted, of_the_account
 from localcloud.inactive_functions import TAG
-from tests.integration.federation.conftest import Player
-from tests.session_cloud import deployed_cloud
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.session import deployed_cloud
 
 pytestmark = pytest.mark.slow
 

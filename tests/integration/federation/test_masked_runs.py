@@ -7,8 +7,8 @@ import pytest
 from edgetrain.device.api import DeviceApi
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.runs.documents import RunDocument
-from tests.deployed_devices import bring_update, enrolled_device, next_ticket, read_files
-from tests.integration.federation.conftest import TASK, Player
+from tests.helpers.cloud.devices import bring_update, enrolled_device, next_ticket, read_files
+from tests.helpers.cloud.player import TASK, Player
 
 GIVEN = {"rounds": 1, "cohort": {"lambda": 3, "device": 1}, "min_clients": 4, "seed": 7, "client": {"epochs": 1}}
 

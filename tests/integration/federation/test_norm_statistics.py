@@ -9,7 +9,7 @@ from edgetrain.sdk.data.importing import import_task
 from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.builtin.digits import Digits
-from tests.integration.federation.conftest import Player
+from tests.helpers.cloud.player import Player
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ import pytest
 
 from edgetrain.sdk.cloud.logs import LogReader, choose, log_groups
 from edgetrain.sdk.runs.documents import RunDocument
-from tests.integration.federation.conftest import PATIENCE_SECONDS, Player
+from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
 
 NAMESPACE = "EdgetrainFederated"
 ROUNDS, COHORT = 2, 4

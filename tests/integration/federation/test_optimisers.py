@@ -13,8 +13,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.sdk.runs.documents import RunDocument, VerifiedRunDocument
 from edgetrain.sdk.runs.strategies import upload_strategy
-from tests.integration.federation.conftest import PATIENCE_SECONDS, TASK, Player
-from tests.session_cloud import PROJECT
+from tests.helpers.cloud.player import PATIENCE_SECONDS, TASK, Player
+from tests.helpers.project import ROOT
 
 ROUNDS = 4
 GIVEN = {
@@ -140,7 +140,7 @@ def verify(player: Player, run_id: str) -> tuple[int, VerifiedRunDocument]:
         env={**os.environ, **player.cloud.connection.environment()},
         capture_output=True,
         text=True,
-        cwd=PROJECT,
+        cwd=ROOT,
         timeout=PATIENCE_SECONDS,
     )
     return done.returncode, VerifiedRunDocument.model_validate_json(done.stdout)
@@ -208,7 +208,7 @@ def test_a_bit_that_was_turned_is_named(player: Player, undisturbed: RunDocument
 def recomputed(player: Player, run: RunDocument) -> int:
     """Return the number of rounds that examples/recompute_round.py reproduces exactly."""
     done = subprocess.run(
-        [sys.executable, str(PROJECT / "examples" / "recompute_round.py")],
+        [sys.executable, str(ROOT / "examples" / "recompute_round.py")],
         input=json.dumps(run.model_dump(mode="json")),
         env={**os.environ, **player.cloud.connection.environment()},
         capture_output=True,

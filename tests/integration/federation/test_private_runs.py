@@ -14,7 +14,7 @@ from edgetrain.sdk.privacy.budgets import open_seeds, read_privacy, set_budget
 from edgetrain.sdk.runs.records import stop_run
 from edgetrain.sdk.simulation.simulate import simulate
 from edgetrain.tasks.registry import get_task
-from tests.integration.federation.conftest import MODEL, TASK, Player
+from tests.helpers.cloud.player import MODEL, TASK, Player
 
 PRIVACY = {"clip_norm": "adaptive", "noise_multiplier": 1.0}
 GIVEN = {"rounds": 2, "clients_per_round": 3, "seed": 7, "privacy": PRIVACY}

@@ -23,7 +23,7 @@ from edgetrain.sdk.models.int8_download import download_int8
 from edgetrain.sdk.models.registry import download_model, find_model
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
-from tests.integration.federation.conftest import Player
+from tests.helpers.cloud.player import Player
 
 SCENES = 40
 

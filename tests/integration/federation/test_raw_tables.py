@@ -23,7 +23,7 @@ from edgetrain.contracts import TaskSpec
 from edgetrain.device.data import DataFolder
 from edgetrain.errors import UsageError, WorkerKilled
 from edgetrain.federated.weights import decode
-from tests.unit.fakes.reading import MEAN, numbers_in
+from tests.helpers.fakes.reading import MEAN, numbers_in
 
 RNG = np.random.default_rng(0)
 SMOKES = RNG.choice(["never", "former", "daily"], 300)

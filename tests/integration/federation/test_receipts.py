@@ -12,10 +12,10 @@ from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.contracts import OpenRound, Receipt, TicketRow
 from edgetrain.errors import UpdateLate
 from edgetrain.stores.fleet.tickets import TicketStore
-from localcloud.tests.waiting import eventually
-from tests.session_cloud import Cloud
-from tests.unit.api import contributing
-from tests.unit.fakes.contributions import Bucket, MemoryTasks
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.api import contributing
+from tests.helpers.cloud.session import Cloud
+from tests.helpers.fakes.contributions import Bucket, MemoryTasks
 
 CLIENTS = [f"c{number:02d}" for number in range(50)]
 #: Its thread seals the round while the others send their receipts.

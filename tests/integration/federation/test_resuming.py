@@ -19,8 +19,8 @@ from edgetrain.sdk.runs.following import RunWatcher, follow_run
 from edgetrain.sdk.runs.records import state_of, stop_run
 from edgetrain.stores.run_history import find_row
 from edgetrain.stores.starting import StartedRun, resume_run, start_or_resume
-from localcloud.tests.waiting import eventually
-from tests.integration.federation.conftest import TASK, Player
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cloud.player import TASK, Player
 
 ROUNDS = 6
 GIVEN: dict[str, Any] = {

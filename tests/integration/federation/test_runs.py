@@ -13,7 +13,7 @@ from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.sdk.runs.documents import RoundDocument, RunDocument
 from edgetrain.sdk.simulation.simulate import simulate
-from tests.integration.federation.conftest import MODEL, TASK, Player
+from tests.helpers.cloud.player import MODEL, TASK, Player
 
 ROUNDS, COHORT = 3, 6
 

@@ -29,14 +29,14 @@ from edgetrain.sdk.reporter import SILENT
 from edgetrain.stores.executions import StepFunctionsExecutions
 from edgetrain.support.p256 import new_key
 from localcloud.iam.composed import read_observations
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.deployed_devices import bring_update, enrolled_device, next_ticket, read_files
-from tests.integration.federation.conftest import TASK as DIGITS
-from tests.integration.federation.conftest import Player
-from tests.integration.grants.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed, short
-from tests.session_cloud import DeployedApi, folder_of, say, throttled_function
-from tests.unit.fakes.contributions import offer_of, update_of
-from tests.unit.reporting.trainings import stored_training
+from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
+from tests.helpers.cloud.devices import bring_update, enrolled_device, next_ticket, read_files
+from tests.helpers.cloud.player import TASK as DIGITS
+from tests.helpers.cloud.player import Player
+from tests.helpers.cloud.roles import KNOWN, Roles, Statement, chosen, is_by_a_service, needed, short
+from tests.helpers.cloud.session import DeployedApi, folder_of, say, throttled_function
+from tests.helpers.fakes.contributions import offer_of, update_of
+from tests.helpers.reports.trainings import stored_training
 
 SAMPLE: Final = 6
 TASK: Final = "objects"

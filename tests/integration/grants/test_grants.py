@@ -9,9 +9,9 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import WAKE_PREFIX
-from tests.integration.grants.conftest import NAME, Granted, comes_to_its_end
-from tests.integration.grants.roles import KNOWN, Statement, chosen, is_by_a_service, needed, short
-from tests.session_cloud import say
+from tests.helpers.cloud.granted import NAME, Granted, comes_to_its_end
+from tests.helpers.cloud.roles import KNOWN, Statement, chosen, is_by_a_service, needed, short
+from tests.helpers.cloud.session import say
 
 SAMPLE: Final = 3
 #: Permissions that other runs need (tests/infrastructure/test_steps_and_grants.py executes them): a resumed run with updates of

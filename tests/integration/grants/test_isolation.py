@@ -10,9 +10,9 @@ from edgetrain import keys
 from edgetrain.contracts import Cohort
 from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.stores.base import read_record
-from tests.integration.federation.conftest import TASK, Player
-from tests.integration.grants.conftest import NAME as RUN
-from tests.target import in_an_account
+from tests.helpers.cloud.granted import NAME as RUN
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.target import in_an_account
 
 #: Replaces a handler: performs the event's request in a session with the event's tags, or without tags in the function's own role.
 PROBE = """

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from tests.integration.grants.conftest import Granted
+from tests.helpers.cloud.granted import Granted
 
 #: AWS access keys, signed URLs, session tokens, JWTs, and authorization headers.
 SECRET: Final = re.compile(

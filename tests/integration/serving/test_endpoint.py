@@ -17,8 +17,8 @@ from edgetrain.errors import DeploymentFailed, RequestRefused
 from edgetrain.sdk.cloud.outputs import read_outputs
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
 from localcloud.cloud import IMAGES
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.integration.serving.conftest import INFERENCE, LABEL_PERSON, Served, processes, under_load
+from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
+from tests.helpers.cloud.served import INFERENCE, LABEL_PERSON, Served, processes, under_load
 
 
 def labels(served: Served) -> list[str]:

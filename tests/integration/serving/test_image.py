@@ -28,10 +28,10 @@ from edgetrain.support.archives import unpack
 from localcloud.place import LOOPBACK
 from localcloud.sagemaker.container import free_port
 from localcloud.sagemaker.dockerfile import entry_point, environment, stages
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.waiting import eventually
 from stacks.packaging.serving import build_serving, image_context
-from tests.integration.serving.conftest import LABEL_PERSON
-from tests.session_cloud import PROJECT
+from tests.helpers.cloud.served import LABEL_PERSON
+from tests.helpers.project import ROOT
 
 pytestmark = pytest.mark.slow
 
@@ -136,7 +136,7 @@ def test_it_finds_a_person(container, photograph):
 def test_nothing_of_the_checkout_or_of_tensorflow_is_in_it(image, container, photograph):
     container.invoke(photograph)
     maps = Path(f"/proc/{container.process.pid}/maps").read_text()
-    assert str(PROJECT / "edgetrain") not in maps
+    assert str(ROOT / "edgetrain") not in maps
     assert "tensorflow" not in maps.replace("_pywrap_tensorflow_lite", "")
     assert not (image.workdir / "edgetrain" / "local").exists()
 

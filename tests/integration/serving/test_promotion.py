@@ -4,9 +4,9 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.errors import PromotionFailed
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.integration.cli.conftest import Shell
-from tests.integration.serving.conftest import under_load
+from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
+from tests.helpers.cloud.served import under_load
+from tests.helpers.cloud.shell import Shell
 
 
 @pytest.fixture(autouse=True)

@@ -1,6 +1,5 @@
 """The example in scikit-learn trains on devices, and in a site's job, with masks. A file beside its code reaches them."""
 
-import hashlib
 import io
 import os
 import subprocess
@@ -17,13 +16,15 @@ from edgetrain.sdk.cloud.accounts import start_account
 from edgetrain.sdk.deployment import Deployment
 from edgetrain.sdk.reporter import SILENT
 from edgetrain.sdk.sites.owner import new_site, open_site
-from tests.deployed_devices import enrolled_device
-from tests.session_cloud import PROJECT, Cloud
-from tests.unit.fakes.reading import MEAN
+from tests.helpers.cloud.devices import enrolled_device
+from tests.helpers.cloud.session import Cloud
+from tests.helpers.fakes.reading import MEAN
+from tests.helpers.fakes.site_data import is_held_out
+from tests.helpers.project import ROOT
 
 pytestmark = pytest.mark.slow
 
-FILE, TASK = PROJECT / "examples/own_trainer/sklearn_digits.py", "sklearn_digits"
+FILE, TASK = ROOT / "examples/own_trainer/sklearn_digits.py", "sklearn_digits"
 ACCOUNT, BUCKET = "131334345757", "ward-trainer"
 EDGETRAIN = (sys.executable, "-m", "edgetrain.cli")
 X, Y = load_digits().data / 16, load_digits().target
@@ -56,11 +57,6 @@ def folder_with(folder: Path, part: int) -> Path:
     folder.mkdir()
     np.savez(folder / "digits.npz", x=X[part::3], y=Y[part::3])
     return folder
-
-
-def is_held_out(x: np.ndarray) -> bool:
-    """Return whether a device tests on this input. If this rule changes, devices test on examples that earlier runs trained on."""
-    return int.from_bytes(hashlib.sha256(bytes(8) + np.float32(x).tobytes()).digest()[:8]) < 0.2 * 2**64
 
 
 def check(cloud: Cloud, run_id: str, weights: dict) -> None:

@@ -10,9 +10,9 @@ from edgetrain.device.http import UrllibHttp
 from edgetrain.errors import ApiRefused, QuorumNotReached, SiteInvalid
 from edgetrain.sdk.reporter import SILENT
 from edgetrain.support.p256 import new_key
-from localcloud.tests.waiting import LONG_PAUSE, eventually
-from tests.integration.federation.conftest import TASK, Player
-from tests.session_cloud import DeployedApi
+from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
+from tests.helpers.cloud.player import TASK, Player
+from tests.helpers.cloud.session import DeployedApi
 
 
 def join(invitation: Invitation) -> DeviceApi:

@@ -20,10 +20,10 @@ from edgetrain.sdk.sites.owner import open_site
 from edgetrain.stores.failures import code_of
 from tests.account.second import buckets_of
 from tests.account.stacks import cdk_deploy, environment_of
-from tests.digit_sites import FILE, TASK, digits, invited, store_digits
-from tests.integration.federation.conftest import PAUSE_ELSEWHERE, Player
-from tests.session_cloud import Cloud, folder_of, put_code
-from tests.target import in_an_account, site_account
+from tests.helpers.cloud.digit_sites import FILE, TASK, digits, invited, store_digits
+from tests.helpers.cloud.player import PAUSE_ELSEWHERE, Player
+from tests.helpers.cloud.session import Cloud, folder_of, put_code
+from tests.helpers.cloud.target import in_an_account, site_account
 
 #: Masks need two sites. The other one is a server on this machine, which needs no third account.
 IN_ACCOUNT, ON_SERVER = "north", "south"

@@ -13,10 +13,10 @@ from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import stack_outputs
 from edgetrain.sdk.sites.documents import LogEntry
 from edgetrain.sdk.sites.owner import Site, open_site
-from localcloud.tests.waiting import eventually
-from tests.digit_sites import FILE, TASK, invited, store_digits
-from tests.integration.federation.conftest import PATIENCE_SECONDS, Player
-from tests.session_cloud import Cloud
+from localcloud.tests.helpers.waiting import eventually
+from tests.helpers.cloud.digit_sites import FILE, TASK, invited, store_digits
+from tests.helpers.cloud.player import PATIENCE_SECONDS, Player
+from tests.helpers.cloud.session import Cloud
 
 pytestmark = pytest.mark.slow
 

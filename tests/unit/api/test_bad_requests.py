@@ -7,8 +7,8 @@ import pytest
 
 from edgetrain.api.messages import ErrorReply
 from edgetrain.api.refusals import CODES, UPDATES, code_of_update
-from tests.unit.api.bad_requests import DETECTIONS, ROWS, Row
-from tests.unit.api.conftest import Api
+from tests.helpers.api.bad_requests import DETECTIONS, ROWS, Row
+from tests.helpers.api.gateway import Api
 
 OURS = [row for row in ROWS if row.ours]
 

@@ -20,10 +20,9 @@ from edgetrain.lambda_entry import route_entry
 from edgetrain.sdk.users.changes import read_changes
 from edgetrain.stores.changes import ChangeStore
 from edgetrain.stores.rows import TableRows
-from tests.unit.api.console import OPERATOR, Console
-from tests.unit.api.test_codes import join
-from tests.unit.api.test_every_route import BODIES, VALUES, event_of
-from tests.unit.fakes.devices import MemoryTable
+from tests.helpers.api.console import OPERATOR, Console
+from tests.helpers.api.every_route import BODIES, VALUES, event_of, join
+from tests.helpers.fakes.devices import MemoryTable
 
 ADA = {**OPERATOR, "username": "ada", "client_id": "web"}
 #: The routes besides `GET` that are not recorded. docs/security.md says why.

@@ -10,14 +10,13 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.api.http import utc
 from edgetrain.contracts import EnrolmentRow, InvitedSite
-from edgetrain.device.enrolling import enrolled
 from edgetrain.errors import ApiRefused, DeviceNotFound
 from edgetrain.fleet.codes import new_code, secret_of
 from edgetrain.sdk.fleet import devices as commands
 from edgetrain.stores.rows import TableRows
-from edgetrain.support.p256 import new_key, public_pem
-from tests.unit.api.console import Console
-from tests.unit.fakes.devices import API
+from edgetrain.support.p256 import public_pem
+from tests.helpers.api.console import Console
+from tests.helpers.api.every_route import join
 
 KINDS = pytest.mark.parametrize("kind", ["devices", "sites"])
 
@@ -47,10 +46,6 @@ def earlier_code(console: Console, kind: str) -> str:
     digest = hashlib.sha256(secret_of(code).encode()).hexdigest()
     TableRows(cloud.table, "table").add(keys.DYNAMO_ENROLMENTS, digest, row)
     return code
-
-
-def join(console: Console, code: str) -> str:
-    return enrolled(console.cloud, API, code, new_key()).device
 
 
 def refusal(console: Console, code: str) -> str:

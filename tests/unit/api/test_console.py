@@ -7,9 +7,9 @@ from jsonschema import Draft202012Validator
 from pydantic.alias_generators import to_snake
 
 from edgetrain.api.routes import ROUTES
-from tests.unit.api.console import NAMES, Console
-from tests.unit.api.contributing import EVENTS
-from tests.unit.api.test_openapi import schema_of
+from tests.helpers.api.console import NAMES, Console
+from tests.helpers.api.contributing import EVENTS
+from tests.helpers.api.openapi import schema_of
 
 WEB = "edgetrain/detect edgetrain/contribute"
 #: A caller's claims, and the scopes whose routes it may use.

@@ -6,7 +6,7 @@ from tools import console_types
 
 
 def test_the_consoles_types_are_current() -> None:
-    assert console_types.FILE.read_text() == console_types.source(), "run: python -m tools.console_types"
+    assert console_types.FILE.read_text() == console_types.source(), "run: make generate"
     assert console_types.PREDICTIONS.read_text() == console_types.predictions_source()
 
 

@@ -29,12 +29,12 @@ from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.fleet.tickets import DynamoTickets
 from edgetrain.stores.rows import TableRows, row_key
-from tests.unit.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
-from tests.unit.api.test_openapi import schema_of
-from tests.unit.fakes.api import FakeContext
-from tests.unit.fakes.aws import fake_aws
-from tests.unit.fakes.contributions import Bucket, MemoryTasks, create_state_table
-from tests.unit.fakes.updates import encode, specs_of
+from tests.helpers.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
+from tests.helpers.api.openapi import schema_of
+from tests.helpers.fakes.api import FakeContext
+from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
+from tests.helpers.fakes.updates import encode, specs_of
 
 
 @pytest.fixture(scope="module")

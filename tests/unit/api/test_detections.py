@@ -10,10 +10,10 @@ from PIL import Image
 
 from edgetrain.api.messages import Prediction
 from edgetrain.errors import ServiceBusy
-from tests.unit.api.bad_requests import AS_JPEG, DETECTIONS, JSON, picture
-from tests.unit.api.conftest import Answer, Api
-from tests.unit.fakes.api import ROWS, FakePictures, detector
-from tests.unit.fakes.pictures import exif, file_of, gradient, jpeg, png
+from tests.helpers.api.bad_requests import AS_JPEG, DETECTIONS, JSON, picture
+from tests.helpers.api.gateway import Answer, Api
+from tests.helpers.fakes.api import ROWS, FakePictures, detector
+from tests.helpers.fakes.pictures import exif, file_of, gradient, jpeg, png
 
 
 def detect(api: Api, body: bytes = jpeg(), query: str = "", **fields: str) -> Answer:

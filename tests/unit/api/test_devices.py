@@ -5,7 +5,6 @@ import json
 import uuid
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -22,11 +21,11 @@ from edgetrain.fleet.codes import secret_of
 from edgetrain.fleet.tokens import new_token, read_token
 from edgetrain.lambda_entry.route_entry import serve_authoriser
 from edgetrain.support.p256 import PrivateKey, new_key, public_pem
-from tests.unit.api.test_openapi import schema_of
-from tests.unit.fakes.api import FakeContext
-from tests.unit.fakes.devices import API, Deployment
+from tests.helpers.api.openapi import schema_of
+from tests.helpers.fakes.api import FakeContext
+from tests.helpers.fakes.devices import API, Deployment
+from tests.helpers.project import ROOT
 
-ROOT = Path(__file__).parents[3]
 EVENTS = ROOT / "tests" / "events"
 REPORT = {
     "task": "objects",

@@ -1,12 +1,11 @@
 """Every route in the API description answers malformed requests with 4xx, never with 500."""
 
-import base64
 import copy
 import json
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import partial, reduce
-from itertools import count, product
+from itertools import product
 from operator import getitem
 from typing import Any
 
@@ -14,12 +13,10 @@ import boto3
 import pytest
 from jsonschema import Draft202012Validator
 
-from edgetrain import limits
 from edgetrain.api.devices.add_site_answer import add_site_answer
 from edgetrain.api.devices.declare_site import declare_site
 from edgetrain.api.devices.get_site_work import get_site_work
 from edgetrain.api.devices.remove_site import remove_site
-from edgetrain.api.http import OF_SITES
 from edgetrain.api.rounds.add_evaluation import add_evaluation
 from edgetrain.api.rounds.add_heartbeat import add_heartbeat
 from edgetrain.api.rounds.add_update import add_update
@@ -32,50 +29,19 @@ from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.fleet.tickets import DynamoTickets
 from edgetrain.stores.rows import TableRows
-from tests.unit.api.conftest import Api
-from tests.unit.api.console import Console
-from tests.unit.api.contributing import EVENTS, START, Cloud
-from tests.unit.api.test_openapi import operations, schema_of
-from tests.unit.fakes.api import FakeContext, detector
-from tests.unit.fakes.aws import fake_aws
-from tests.unit.fakes.contributions import Bucket, MemoryTasks, create_state_table
-from tests.unit.fakes.devices import Deployment
-from tests.unit.fakes.feedback import PICTURE, waiting_feedback
+from tests.helpers.api.console import Console
+from tests.helpers.api.contributing import START, Cloud
+from tests.helpers.api.every_route import BODIES, FOR_DEVICES, GOLDEN, OPERATIONS, SITE, VALUES, event_of
+from tests.helpers.api.gateway import Api
+from tests.helpers.api.openapi import schema_of
+from tests.helpers.fakes.api import FakeContext, detector
+from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
+from tests.helpers.fakes.devices import Deployment
+from tests.helpers.fakes.feedback import PICTURE, waiting_feedback
 
-OPERATIONS = dict(operations())
 WITH_BODY = [key for key, operation in OPERATIONS.items() if "requestBody" in operation]
-FOR_DEVICES = "/device/"
-GOLDEN = {event["routeKey"]: event for event in (json.loads(path.read_text()) for path in EVENTS.glob("*.json"))}
-TOKENS = count()
-SITE = "north"
 
-DEEP = 100_000
-BODIES = {
-    "nothing": b"",
-    "text": b"not JSON",
-    "half of JSON": b'{"task": "obj',
-    "null": b"null",
-    "a list": b"[]",
-    "a number": b"1",
-    "no UTF-8": b'{"task": "\xff"}',
-    "nested": b'{"task": ' + b"[" * DEEP + b"]" * DEEP + b"}",
-    "a number of 5000 digits": b'{"task": ' + b"9" * 5000 + b"}",
-    "not a number": b'{"task": NaN}',
-    "an unknown field": b'{"__proto__": {"admin": true}}',
-    "as much as a function takes": b'{"task": "' + b"x" * (limits.LAMBDA_SYNC_PAYLOAD_BYTES - 2**16) + b'"}',
-    "many fields": json.dumps(dict.fromkeys(map(str, range(100_000)), 0)).encode(),
-}
-#: A public key on a curve that does not exist.
-UNKNOWN_CURVE = """-----BEGIN PUBLIC KEY-----
-MFkwEwYHKoZIzj0CAQYIKoZIzj0DAX8DQgAE9UQMhm/FZsithcTC+fz8dA9hhRKwHh2WewQS8zIz
-t1aze+IfrykFUGL/OFtfRsgdOL+3rGFuflrovjvVSLMQSg==
------END PUBLIC KEY-----
-"""
-TEXTS = ("", "\0", "\x1b]52;c;eA==\x07", "\ud800", "x" * 70_000, "9" * 5000, "../../x", "\u0661", "=1+1", UNKNOWN_CURVE)
-NUMBERS = (True, -1, 0, 0.5, 1e308, 10**400)
-LISTS = ([], [[]], [None] * 5, [10**400] * 5, [[10**400] * 5])
-#: Each of these values replaces each value of a valid body.
-VALUES: tuple[Any, ...] = (None, *TEXTS, *NUMBERS, *LISTS, {}, {"": None})
 #: The same for query parameters, as they occur in a URL.
 WORDS = ("", "%00", "%ff", "%", "..%2fx", "-1", "1e999", "nan", "%5B" * 3000, "9" * 5000, "%D9%A1", "%0d%0aX-Odd:%201")
 #: The same for path parts, which API Gateway has decoded.
@@ -129,18 +95,6 @@ def routes_of_sites(rounds: Rounds, sites: SiteStore, devices: DynamoDevices) ->
             remove_site, sites, devices, rounds.waiting, partial(datetime.fromtimestamp, START, UTC)
         ),
     }
-
-
-def event_of(key: str, body: bytes | None = None, **changed: Any) -> dict[str, Any]:
-    """Return a valid event for a route, as API Gateway sends it, with some parts changed."""
-    event = copy.deepcopy(GOLDEN.get(key) or GOLDEN[key.replace(FOR_DEVICES, "/")])
-    if FOR_DEVICES in key:
-        caller = {"device": "d", "token": f"t{next(TOKENS)}", "until": str(START)}
-        event["requestContext"]["authorizer"] = {"lambda": caller | ({"site": SITE} if OF_SITES in key else {})}
-    elif OPERATIONS[key].get("security") != []:
-        event["requestContext"]["authorizer"]["jwt"]["claims"]["scope"] = "edgetrain/admin"
-    sent = {} if body is None else {"body": base64.b64encode(body).decode(), "isBase64Encoded": True}
-    return event | {"routeKey": key} | sent | changed
 
 
 def status_of(routes: dict[str, Route], event: dict[str, Any]) -> int:

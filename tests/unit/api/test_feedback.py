@@ -7,9 +7,9 @@ import pytest
 from edgetrain.api.messages import FeedbackList, FeedbackReceipt, FeedbackShown
 from edgetrain.api.pictures.send_feedback import add_feedback, correction_of
 from edgetrain.contracts import Feedback
-from tests.unit.api.bad_requests import DETECTIONS, JSON, b64, feedback, picture, sent
-from tests.unit.api.conftest import NOW, Answer, Api
-from tests.unit.fakes.pictures import exif, jpeg, png
+from tests.helpers.api.bad_requests import DETECTIONS, JSON, b64, feedback, picture, sent
+from tests.helpers.api.gateway import NOW, Answer, Api
+from tests.helpers.fakes.pictures import exif, jpeg, png
 
 BOX = [1, 0.1, 0.2, 0.5, 0.75]
 

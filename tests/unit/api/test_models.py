@@ -12,9 +12,9 @@ from edgetrain.api.messages import Download, Labels, Versions
 from edgetrain.api.models.get_latest_model import names
 from edgetrain.contracts import Manifest
 from edgetrain.errors import DataInvalid, TransientError
-from tests.unit.api.conftest import FIRST_LABELS, NOW, Api
-from tests.unit.fakes.api import detector
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.api.gateway import FIRST_LABELS, NOW, Api
+from tests.helpers.fakes.api import detector
+from tests.helpers.fakes.programs import SPEC
 
 # --- labels
 

@@ -2,7 +2,6 @@
 
 import json
 import re
-from pathlib import Path
 from typing import Any
 from urllib.parse import urljoin
 
@@ -12,36 +11,11 @@ from jsonschema import Draft202012Validator
 from edgetrain.api.openapi import document, text_of
 from edgetrain.api.openapi_errors import GATEWAY
 from edgetrain.api.refusals import CODES
-from tests.unit.api.bad_requests import JSON, ROWS, Row, picture
-from tests.unit.api.conftest import Api, template_of
-from tests.unit.fakes.pictures import jpeg
-
-PROJECT = Path(__file__).parents[3]
-OPENAPI = document()
-
-
-def resolved(value: Any) -> Any:
-    while "$ref" in value:
-        found: Any = OPENAPI
-        for part in value["$ref"].removeprefix("#/").split("/"):
-            found = found[part]
-        value = found
-    return value
-
-
-def schema_of(key: str, status: int) -> dict[str, Any]:
-    """Return the schema of a response, with its referenced components."""
-    method, _, path = key.partition(" ")
-    answer = resolved(OPENAPI["paths"][path][method.lower()]["responses"][str(status)])
-    return {**answer["content"]["application/json"]["schema"], "components": OPENAPI["components"]}
-
-
-def operations() -> list[tuple[str, dict[str, Any]]]:
-    return [
-        (f"{method.upper()} {path}", operation)
-        for path, methods in OPENAPI["paths"].items()
-        for method, operation in methods.items()
-    ]
+from tests.helpers.api.bad_requests import JSON, ROWS, Row, picture
+from tests.helpers.api.gateway import Api, template_of
+from tests.helpers.api.openapi import OPENAPI, operations, resolved, schema_of
+from tests.helpers.fakes.pictures import jpeg
+from tests.helpers.project import ROOT
 
 
 def test_it_is_openapi() -> None:
@@ -50,13 +24,11 @@ def test_it_is_openapi() -> None:
 
 
 def test_the_copy_in_the_documentation_is_current() -> None:
-    assert (PROJECT / "docs" / "openapi.json").read_text() == text_of(OPENAPI), (
-        "write it again: python -m edgetrain.api.openapi docs/openapi.json"
-    )
+    assert (ROOT / "docs" / "openapi.json").read_text() == text_of(OPENAPI), "write it again: make generate"
 
 
 def test_the_page_for_callers_lists_every_code_and_route() -> None:
-    page = (PROJECT / "docs" / "api.md").read_text()
+    page = (ROOT / "docs" / "api.md").read_text()
     for code, meaning in CODES.items():
         assert f"| `{code}` | {meaning.status} | {meaning.about} |\n" in page
     for status, (about, message) in GATEWAY.items():

@@ -21,10 +21,10 @@ from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.api.rounds.pacing import Pace
 from edgetrain.errors import RequestRefused
 from edgetrain.fleet.pace import COUNTED_SECONDS, LEAST_RATE, MODELS, SAMPLE, UNKNOWN_TASK, Census
-from tests.unit.api.contributing import BROWSER
-from tests.unit.fakes.contributions import Bucket, MemoryTasks
-from tests.unit.fakes.stores import MemoryTickets
-from tests.unit.federated.test_invitations import START, opened
+from tests.helpers.api.contributing import BROWSER
+from tests.helpers.fakes.contributions import Bucket, MemoryTasks
+from tests.helpers.fakes.stores import MemoryTickets
+from tests.helpers.rounds.invitations import START, opened
 
 PROMISED = limits.CHECK_INS_A_SECOND
 #: Makes a request, and returns the pause. Clients wait exactly that long, which is the worst case: real devices add jitter.

@@ -26,11 +26,11 @@ from edgetrain.stores.run_context import StoredContext
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
-from tests.unit.api.console import PLATFORM, Console
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import RUN
-from tests.unit.sdk.test_planning import deployed, play
+from tests.helpers.api.console import PLATFORM, Console
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.rounds.planning import deployed, play
 
 VISITOR = {"scope": "edgetrain/detect"}
 PRIVATE = {"privacy": {"noise_multiplier": 2, "clip_norm": 1}}

@@ -13,11 +13,11 @@ from edgetrain.api.predictions.messages import PredictionRequest, ServedTask
 from edgetrain.contracts.predictions import PredictionsReply
 from edgetrain.errors import ServiceBusy
 from edgetrain.prediction.predictor import Predictor
-from tests.unit.api.bad_requests import AS_JPEG, JSON, sent
-from tests.unit.api.conftest import Answer, Api
-from tests.unit.api.test_openapi import schema_of
-from tests.unit.fakes.pictures import jpeg, png
-from tests.unit.fakes.predictors import use_matrices, write_pumps
+from tests.helpers.api.bad_requests import AS_JPEG, JSON, sent
+from tests.helpers.api.gateway import Answer, Api
+from tests.helpers.api.openapi import schema_of
+from tests.helpers.fakes.pictures import jpeg, png
+from tests.helpers.fakes.predictors import use_matrices, write_pumps
 
 ROWS = [{"Heat": 81.5, "Line": "B", "Age": None}, {"Heat": -3, "Line": "A", "Age": 2}]
 CSV = "Heat;Line;Age;Größe\r\n81,5;B;;x\r\n-3;A;2;y\r\n"

@@ -11,11 +11,11 @@ from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.contracts.quality import lineage_of
 from edgetrain.errors import PromotionFailed
 from edgetrain.stores.central.promotions import Promotions
-from tests.unit.api.conftest import Api
-from tests.unit.api.console import Console
-from tests.unit.fakes.federation import ARN
-from tests.unit.fakes.qualities import AQUARIUM
-from tests.unit.fakes.sagemaker import Bucket, SageMaker
+from tests.helpers.api.console import Console
+from tests.helpers.api.gateway import Api
+from tests.helpers.fakes.federation import ARN
+from tests.helpers.fakes.qualities import AQUARIUM
+from tests.helpers.fakes.sagemaker import Bucket, SageMaker
 
 
 @pytest.fixture

@@ -21,15 +21,15 @@ from edgetrain.lambda_entry import route_entry as entry
 from edgetrain.lambda_entry.stores import Stores
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
 from edgetrain.stores.central.incoming_pictures import S3PictureStore
-from tests.unit.api.bad_requests import DETECTIONS, JSON, picture
-from tests.unit.api.conftest import Api, event_of
-from tests.unit.api.console import NAMES
-from tests.unit.api.handlers import FOLDERS, served_by
-from tests.unit.fakes.federation import PlayedRun
-from tests.unit.fakes.feedback import PICTURE, waiting_feedback
-from tests.unit.fakes.pictures import jpeg
+from tests.helpers.api.bad_requests import DETECTIONS, JSON, picture
+from tests.helpers.api.console import NAMES
+from tests.helpers.api.gateway import Api, event_of
+from tests.helpers.api.handlers import FOLDERS, served_by
+from tests.helpers.fakes.federation import PlayedRun
+from tests.helpers.fakes.feedback import PICTURE, waiting_feedback
+from tests.helpers.fakes.pictures import jpeg
+from tests.helpers.project import ROOT
 
-ROOT = Path(__file__).parents[3]
 EVENTS = sorted((ROOT / "tests" / "events" / "routes").glob("*.json"))
 #: test_console.py uses these.
 CONSOLE = [path for path in EVENTS if path.stem in map(to_snake, NAMES)]

@@ -29,9 +29,9 @@ from edgetrain.history.redaction import LEFT_OUT
 from edgetrain.stores.base import read_record
 from edgetrain.stores.executions import Execution
 from edgetrain.stores.fleet.tickets import Opened
-from tests.unit.api.bad_requests import JSON
-from tests.unit.api.conftest import Answer, Api
-from tests.unit.fakes.federation import ARN, DIGEST, PlayedRun, names
+from tests.helpers.api.bad_requests import JSON
+from tests.helpers.api.gateway import Answer, Api
+from tests.helpers.fakes.federation import ARN, DIGEST, PlayedRun, names
 
 ADMIN = {"cognito:groups": "[reviewers admins]"}
 #: A row as it was stored before rows had a strategy and a result.

@@ -15,9 +15,9 @@ from edgetrain.lambda_entry.route_entry import Route, serve_route
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.fleet.sites import SiteStore
 from edgetrain.stores.rows import TableRows
-from tests.unit.api.contributing import EVENTS
-from tests.unit.fakes.api import FakeContext
-from tests.unit.fakes.devices import MemoryTable
+from tests.helpers.api.contributing import EVENTS
+from tests.helpers.fakes.api import FakeContext
+from tests.helpers.fakes.devices import MemoryTable
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 

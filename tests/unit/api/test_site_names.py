@@ -13,10 +13,10 @@ from edgetrain.device.offers import checked_offer, checked_order
 from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.federated.privacy.site_names import public_manifest
 from edgetrain.support.p256 import is_signed, new_key
-from tests.unit.api.conftest import Api
-from tests.unit.fakes.api import detector
-from tests.unit.fakes.devices import API, Deployment
-from tests.unit.fakes.federation import PlayedRun
+from tests.helpers.api.gateway import Api
+from tests.helpers.fakes.api import detector
+from tests.helpers.fakes.devices import API, Deployment
+from tests.helpers.fakes.federation import PlayedRun
 
 LINEAGE = {"run_id": "monday", "sites": "cleveland,zurich"}
 WEB = "edgetrain/detect edgetrain/contribute"

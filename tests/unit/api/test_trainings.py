@@ -6,8 +6,8 @@ from edgetrain import keys, limits
 from edgetrain.contracts import TrainingRecord
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.stores.executions import Execution
-from tests.unit.api.console import Console
-from tests.unit.reporting.trainings import HISTORY, ID, SCORES, Trained, begun, score
+from tests.helpers.api.console import Console
+from tests.helpers.reports.trainings import HISTORY, ID, SCORES, Trained, begun, score
 
 
 def test_a_training_from_its_start_to_its_promotion() -> None:

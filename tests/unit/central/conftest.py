@@ -1,59 +1,23 @@
 """A central training in memory: data, a model in SageMaker's format, and an endpoint."""
 
-import hashlib
-import io
 import json
-import tarfile
 from dataclasses import dataclass, field
 
 import pytest
 
 from edgetrain import keys
 from edgetrain.central.start_training import Platform, start_training
-from edgetrain.contracts import Feedback, StartedTraining, StartTrainingRequest, TrainedFile, TrainedModel
+from edgetrain.contracts import StartedTraining, StartTrainingRequest
 from edgetrain.federated import weights
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.sdk.data.task_data import Split, import_data
 from edgetrain.stores.central.promotions import Promotions
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.sagemaker import Bucket, SageMaker
+from tests.helpers.central import ARN, PLATFORM, MemoryFeedback, listed, packed
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.sagemaker import Bucket, SageMaker
 
-ARN = "arn:aws:states:us-east-1:123456789012:execution:CentralTraining:first"
-PLATFORM = Platform(
-    "image", "arn:aws:iam::123456789012:role/Job", "ml.m5.xlarge", {"data": "d", "models": "m"}, trains_on_gpus=False
-)
 DIGITS = get_task("digits")
-
-
-def packed(files: dict[str, bytes]) -> bytes:
-    written = io.BytesIO()
-    with tarfile.open(fileobj=written, mode="w:gz") as archive:
-        for name, body in files.items():
-            entry = tarfile.TarInfo(name)
-            entry.size = len(body)
-            archive.addfile(entry, io.BytesIO(body))
-    return written.getvalue()
-
-
-def listed(files: dict[str, bytes]) -> bytes:
-    """Return `manifest.json` as a job writes it."""
-    return (
-        TrainedModel(
-            task="digits",
-            model="mlp",
-            files=tuple(
-                TrainedFile(name=name, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
-                for name, body in files.items()
-            ),
-            metrics={"loss": 0.5, "accuracy": 0.8, "epochs": 2.0},
-            history=({"train_loss": 2.0}, {"train_loss": 1.0}),
-            hyperparameters={},
-            doubt_score=0.45,
-        )
-        .model_dump_json()
-        .encode()
-    )
 
 
 @pytest.fixture(scope="session")
@@ -80,20 +44,6 @@ def models() -> dict[str, dict[str, bytes]]:
         }
         found[name] = files
     return found
-
-
-@dataclass
-class MemoryFeedback:
-    """Accepted feedback with its images."""
-
-    rows: list[Feedback] = field(default_factory=list)
-    pictures: dict[str, bytes] = field(default_factory=dict)
-
-    def accepted(self, task: str) -> list[Feedback]:
-        return [row for row in self.rows if row.task == task]
-
-    def picture(self, feedback: Feedback) -> bytes:
-        return self.pictures[feedback.id]
 
 
 @dataclass

@@ -23,8 +23,8 @@ from edgetrain.contracts import (
 from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound
 from edgetrain.rounds.live_comparison import decision
 from edgetrain.runtime.frozen import Measured
-from tests.unit.central.conftest import ARN
-from tests.unit.fakes.sagemaker import ENDPOINT
+from tests.helpers.central import ARN
+from tests.helpers.fakes.sagemaker import ENDPOINT
 
 POINTER = "models/digits/served.json"
 
@@ -122,7 +122,7 @@ def test_registered_is_every_file_and_the_archive(central, models):
     ],
 )
 def test_an_archive_that_is_not_whole_is_refused(central, models, files, sentence):
-    from tests.unit.central.conftest import listed, packed
+    from tests.helpers.central import listed, packed
 
     central.start()
     whole = models["trained"]

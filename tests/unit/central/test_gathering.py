@@ -14,7 +14,7 @@ from edgetrain.datasets.synthetic.scenes import GeneratedScenes, draw_scene
 from edgetrain.errors import InvalidRunInput
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.federation import memory_federation
+from tests.helpers.fakes.federation import memory_federation
 
 DETECTION = get_task("detection")
 

@@ -12,8 +12,8 @@ from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.errors import DataNotFound, InvalidRunInput, ModelNotFound, RunInputDiffers
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.tasks.registry import get_task
-from tests.unit.central.conftest import PLATFORM
-from tests.unit.fakes.federation import memory_federation
+from tests.helpers.central import PLATFORM
+from tests.helpers.fakes.federation import memory_federation
 
 
 def uris(job):

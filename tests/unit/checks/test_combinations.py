@@ -8,7 +8,7 @@ from edgetrain.checks.unused import notes_on_unused
 from edgetrain.contracts import ClientHalf, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.errors import EdgetrainError
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.fakes.programs import SPEC
 from tools import combinations, pages
 
 NOISE = {"noise_multiplier": 2, "clip_norm": 1}
@@ -91,9 +91,7 @@ def test_each_conflict_refuses_its_run(conflict, case) -> None:
 
 
 def test_the_page_has_the_current_table() -> None:
-    assert pages.standing(combinations.PAGE, "combinations") == combinations.table(), (
-        "run: python -m tools.combinations"
-    )
+    assert pages.standing(combinations.PAGE, "combinations") == combinations.table(), "run: make generate"
 
 
 OF_DEVICES = {"device_wait_seconds": 60, "max_device_examples": 5, "over_select": 2}

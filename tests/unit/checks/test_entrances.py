@@ -18,10 +18,10 @@ from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.support.p256 import new_key
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
-from tests.unit.api.console import Console
-from tests.unit.fakes.stores import memory_stores
-from tests.unit.rounds.conftest import RUN, Federation
-from tests.unit.sdk.test_planning import deployed
+from tests.helpers.api.console import Console
+from tests.helpers.fakes.stores import memory_stores
+from tests.helpers.rounds.federation import RUN, Federation
+from tests.helpers.rounds.planning import deployed
 
 PRIVATE = {"privacy": {"noise_multiplier": 2, "clip_norm": 1}}
 BAD = [

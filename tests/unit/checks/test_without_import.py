@@ -21,11 +21,11 @@ from edgetrain.sdk.tasks.task_files import build_without_import, check_changes
 from edgetrain.support.p256 import new_key
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.registry import get_task
-from tests.unit.api.console import Console
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.stores import memory_stores
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-from tests.unit.sdk.test_planning import deployed
+from tests.helpers.api.console import Console
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.stores import memory_stores
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.planning import deployed
 
 ALONE = {"cohort": {"device": 3}, "clients_per_round": 3}
 PRIVATE = {"privacy": {"noise_multiplier": 2, "clip_norm": 1}}

@@ -1,6 +1,5 @@
 """Run the command line with an in-memory federation."""
 
-import json
 import sys
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
@@ -18,30 +17,10 @@ import edgetrain.sdk.cloud.federation
 from edgetrain.cli.app import app
 from edgetrain.errors import CloudAlreadyRunning
 from edgetrain.sdk.cloud.federation import Federation
-from tests.unit.fakes.federation import memory_federation
+from tests.helpers.cli.outcome import Outcome
+from tests.helpers.fakes.federation import memory_federation
 
 ENDPOINT = "http://127.0.0.1:4566"
-
-
-@dataclass(frozen=True)
-class Outcome:
-    """The result of a command."""
-
-    code: int
-    stdout: str
-    stderr: str
-
-    @property
-    def document(self) -> Any:
-        """The JSON document on standard output. Any other output fails the test."""
-        return json.loads(self.stdout)
-
-    @property
-    def sentence(self) -> str:
-        """The error message for the user."""
-        lines = [line for line in self.stderr.splitlines() if line.startswith("edgetrain: ")]
-        assert len(lines) == 1, self.stderr
-        return lines[0].removeprefix("edgetrain: ")
 
 
 @dataclass

@@ -12,10 +12,10 @@ from edgetrain.contracts import Manifest, RunRecord
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting.comparison import comparison
 from edgetrain.stores.base import read_record
-from tests.unit.fakes.federation import DIGEST, PlayedRun
-from tests.unit.fakes.reading import MEAN, numbers_in
-from tests.unit.reporting.conftest import made
-from tests.unit.rounds.conftest import RUN
+from tests.helpers.fakes.federation import DIGEST, PlayedRun
+from tests.helpers.fakes.reading import MEAN, numbers_in
+from tests.helpers.reports.runs import made
+from tests.helpers.rounds.federation import RUN
 
 BOTH = """kind, metrics = "regression", ["largest_error", "r2"]
 train = lambda weights, data: weights

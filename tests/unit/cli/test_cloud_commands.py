@@ -10,7 +10,7 @@ import pytest
 from edgetrain.errors import BuildFailed, DeploymentFailed, NodeMissing, PortInUse
 from edgetrain.sdk import documents
 from edgetrain.sdk.cloud import logs, outputs
-from tests.unit.fakes.federation import OUTPUTS
+from tests.helpers.fakes.federation import OUTPUTS
 
 FLAT = {
     "DataBucket": OUTPUTS.data_bucket,

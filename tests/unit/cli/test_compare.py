@@ -8,7 +8,7 @@ from edgetrain.cli.display.comparison_picture import draw_comparison
 from edgetrain.cli.display.comparison_table import markdown
 from edgetrain.contracts import StrategySettings
 from edgetrain.sdk.runs.comparison_documents import ComparisonDocument, CurvePoint, WayDocument
-from tests.unit.fakes.federation import play
+from tests.helpers.fakes.federation import play
 
 
 @pytest.fixture(autouse=True)

@@ -20,8 +20,8 @@ from edgetrain.sdk.models.predictions import Predictions
 from edgetrain.sdk.runs import documents as run_documents
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.tasks.compiler import building
-from tests.unit.cli.test_tasks_and_data import built
-from tests.unit.fakes.federation import PlayedRun, memory_federation, play
+from tests.helpers.cli.programs import built
+from tests.helpers.fakes.federation import PlayedRun, memory_federation, play
 
 CLIMBING = (0.3, 0.5, 0.6, 0.7, 0.75, 0.8, 0.85, 0.88, 0.9, 0.95)
 CENTRAL = documents.TrainDocument(

@@ -10,8 +10,8 @@ import edgetrain.sdk.users.tokens
 from edgetrain.detection import drawing
 from edgetrain.errors import ApiUnavailable
 from edgetrain.sdk.models.documents import DetectedDocument, DetectionsDocument
-from tests.unit.fakes.pictures import exif, file_of, gradient, jpeg
-from tests.unit.sdk.test_detecting import FakeApi
+from tests.helpers.fakes.detections import FakeApi
+from tests.helpers.fakes.pictures import exif, file_of, gradient, jpeg
 
 URL = "https://api.example/api"
 CAT = [0, 0.9, 0.25, 0.25, 0.75, 0.75]

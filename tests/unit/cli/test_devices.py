@@ -5,7 +5,6 @@ import os
 import signal
 import threading
 import time
-from dataclasses import replace
 from datetime import UTC, datetime
 
 import numpy as np
@@ -14,41 +13,22 @@ import pytest
 from edgetrain import keys
 from edgetrain.cli import console
 from edgetrain.contracts import Availability, CheckIn
-from edgetrain.device import http, starting
+from edgetrain.device import starting
 from edgetrain.device.keeping import KeepOptions
 from edgetrain.device.terms import terms_of_options
 from edgetrain.errors import DataFileInvalid
-from edgetrain.sdk.cloud import outputs
 from edgetrain.sdk.fleet import documents as device_documents
-from edgetrain.sdk.fleet import publisher
 from edgetrain.sdk.models.documents import ModelVersion
 from edgetrain.support.cores import usable_cores
 from edgetrain.support.p256 import public_pem
-from tests.unit.fakes.cores import has_cores
-from tests.unit.fakes.devices import API, Deployment, load
-from tests.unit.fakes.pictures import jpeg
-from tests.unit.fakes.predictors import use_matrices
-from tests.unit.fakes.programs import ToyProgram
-from tests.unit.fakes.rounds import OpenDeployment, refusal
+from tests.helpers.cli.devices import cloud
+from tests.helpers.fakes.devices import API, Deployment
+from tests.helpers.fakes.pictures import jpeg
+from tests.helpers.fakes.predictors import use_matrices
+from tests.helpers.fakes.programs import ToyProgram
+from tests.helpers.fakes.rounds import refusal
 
-
-@pytest.fixture
-def cloud(federation, monkeypatch, tmp_path) -> OpenDeployment:
-    """Return the deployment in the cloud of the data directory, and the network to it."""
-    made = OpenDeployment()
-    has_cores(monkeypatch, 4)
-    monkeypatch.setattr(publisher, "connect_publisher", lambda _connection: (made.publisher, made.devices))
-    monkeypatch.setattr(outputs, "read_outputs", lambda _client: {"ApiUrl": API})
-    monkeypatch.setattr("edgetrain.sdk.cloud.connection.Connection.client", lambda _connection, _service: None)
-    monkeypatch.setattr(
-        "edgetrain.sdk.cloud.federation.connect", lambda _connection: replace(federation, models=made.versions)
-    )
-    monkeypatch.setattr(http, "UrllibHttp", lambda: made)
-    monkeypatch.setattr(starting, "load_tested", load)
-    monkeypatch.setattr(starting, "load_program", lambda _body, spec, *_: ToyProgram(spec))
-    monkeypatch.setenv("EDGETRAIN_DEVICE_DIR", str(tmp_path / "device"))
-    made.now = time.time()
-    return made
+__all__ = ["cloud"]  # fixtures
 
 
 def test_from_a_code_to_a_picture(edgetrain_, cloud, tmp_path):

@@ -8,7 +8,7 @@ from edgetrain.sdk.data.task_data import Split, import_data
 from edgetrain.sdk.runs import documents as run_documents
 from edgetrain.sdk.runs import following
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.federation import PlayedRun, play
+from tests.helpers.fakes.federation import PlayedRun, play
 
 
 @pytest.fixture(autouse=True)

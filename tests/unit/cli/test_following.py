@@ -10,7 +10,7 @@ from edgetrain.cli.display import following
 from edgetrain.sdk.runs.following import RunProgress, RunWatcher
 from edgetrain.sdk.runs.records import read_run
 from edgetrain.stores.starting import StartedRun
-from tests.unit.fakes.federation import PlayedRun, memory_federation
+from tests.helpers.fakes.federation import PlayedRun, memory_federation
 
 
 @pytest.fixture

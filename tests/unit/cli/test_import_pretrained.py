@@ -18,8 +18,8 @@ from edgetrain.sdk.models import pretrained
 from edgetrain.stores.base import find_record
 from edgetrain.tasks.detr import description as detr
 from edgetrain.tasks.detr.conversion import convert
-from tests.unit.fakes.detr import tiny_weights
-from tests.unit.fakes.sagemaker import ENDPOINT, Bucket, SageMaker
+from tests.helpers.fakes.detr import tiny_weights
+from tests.helpers.fakes.sagemaker import ENDPOINT, Bucket, SageMaker
 
 COMMAND = ("models", "import-pretrained", "--model", "detr-resnet-50")
 WEIGHTS = save(tiny_weights())

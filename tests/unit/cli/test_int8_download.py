@@ -16,9 +16,9 @@ from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.models import int8_download, int8_pictures
 from edgetrain.sdk.models.documents import DownloadDocument, Int8Document
 from edgetrain.sdk.models.registry import entries_of
-from tests.unit.cli.test_devices import cloud  # noqa: F401 (a fixture)
-from tests.unit.fakes import squares
-from tests.unit.fakes.devices import API
+from tests.helpers.cli.devices import cloud  # noqa: F401 (a fixture)
+from tests.helpers.fakes import squares
+from tests.helpers.fakes.devices import API
 
 WORDS = ("models", "download", "squares", "--format", "int8")
 

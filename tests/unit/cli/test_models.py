@@ -7,7 +7,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.sdk.models import documents as model_documents
 from edgetrain.sdk.models import pretrained
-from tests.unit.fakes.federation import play
+from tests.helpers.fakes.federation import play
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import typer
 from edgetrain.cli.app import app
 from edgetrain.cli.numbers import percent, share
 from edgetrain.sdk.runs.inputs import parse_target
-from tests.unit.cli.conftest import Outcome
+from tests.helpers.cli.outcome import Outcome
 
 #: Options that take a fraction or a percentage.
 OPTIONS = {"--share", "--test-share", "--min-score", "--margin", "--percent"}

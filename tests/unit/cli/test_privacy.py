@@ -9,7 +9,7 @@ from edgetrain.errors import InvalidRunInput, UsageError
 from edgetrain.sdk.privacy.documents import PrivacyDocument
 from edgetrain.sdk.runs.comparing import Settings, compare
 from edgetrain.stores.base import write_record
-from tests.unit.fakes.federation import ARN, CREATED, PlayedRun, play
+from tests.helpers.fakes.federation import ARN, CREATED, PlayedRun, play
 
 
 @pytest.fixture

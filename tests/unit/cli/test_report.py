@@ -5,10 +5,10 @@ import json
 import pytest
 
 from edgetrain.sdk.cloud.federation import Federation as ClientFederation
-from tests.unit.fakes.federation import OUTPUTS, MemoryExecutions
-from tests.unit.reporting.conftest import made, publish
-from tests.unit.reporting.reading_html import parse
-from tests.unit.rounds.conftest import RUN
+from tests.helpers.fakes.federation import OUTPUTS, MemoryExecutions
+from tests.helpers.reports.reading_html import parse
+from tests.helpers.reports.runs import made, publish
+from tests.helpers.rounds.federation import RUN
 
 
 @pytest.fixture

@@ -6,8 +6,8 @@ import pytest
 from edgetrain.sdk.runs import documents as run_documents
 from edgetrain.sdk.runs.records import read_run, stop_run
 from edgetrain.sdk.runs.results import Result
-from tests.unit.fakes.federation import PlayedRun, play
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.fakes.federation import PlayedRun, play
+from tests.helpers.fakes.programs import SPEC
 
 
 @pytest.fixture(autouse=True)

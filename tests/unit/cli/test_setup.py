@@ -17,9 +17,9 @@ from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.sdk.users import accounts as users
 from edgetrain.stores.current_task import find_index
 from edgetrain.tasks.builtin.digits import Digits
-from tests.unit.cli.test_tasks_and_data import _no_tensorflow, built, model_in_use
-from tests.unit.fakes.federation import play
-from tests.unit.fakes.sign_in import FakeGateway, UserPoolCloud
+from tests.helpers.cli.programs import _no_tensorflow, built, model_in_use
+from tests.helpers.fakes.federation import play
+from tests.helpers.fakes.sign_in import FakeGateway, UserPoolCloud
 
 __all__ = ["_no_tensorflow"]
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from tests.unit.fakes.reading import MEAN, numbers_in
+from tests.helpers.fakes.reading import MEAN, numbers_in
 
 
 def test_simulate_keeps_the_seed_of_its_input_and_prints_the_imports_notes_once(edgetrain_, tmp_path):

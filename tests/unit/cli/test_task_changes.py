@@ -14,9 +14,9 @@ from edgetrain.sdk.tasks.task_files import prepare_job
 from edgetrain.stores.current_task import find_job_archive, read_index, read_program
 from edgetrain.support.archives import unpack
 from edgetrain.tasks.compiler import building
-from tests.unit.cli.conftest import Outcome
-from tests.unit.fakes.federation import play
-from tests.unit.fakes.tasks import replace_builds, write_tables
+from tests.helpers.cli.outcome import Outcome
+from tests.helpers.fakes.federation import play
+from tests.helpers.fakes.tasks import replace_builds, write_tables
 
 Edgetrain = Callable[..., Outcome]
 

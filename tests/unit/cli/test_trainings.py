@@ -7,9 +7,9 @@ import pytest
 from edgetrain.sdk import documents
 from edgetrain.sdk.runs.trainings import Trainings
 from edgetrain.stores.central.jobs import SageMakerJobs
-from tests.unit.fakes.federation import MemoryExecutions
-from tests.unit.reporting.reading_html import parse
-from tests.unit.reporting.trainings import ID, begun, promoted
+from tests.helpers.fakes.federation import MemoryExecutions
+from tests.helpers.reports.reading_html import parse
+from tests.helpers.reports.trainings import ID, begun, promoted
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from edgetrain.sdk.users import documents as user_documents
 from edgetrain.sdk.users import sign_in as client_sign_in
 from edgetrain.sdk.users import tokens
 from edgetrain.sdk.users.public import Users
-from tests.unit.fakes.sign_in import FakeGateway, UserPoolCloud
+from tests.helpers.fakes.sign_in import FakeGateway, UserPoolCloud
 
 PASSWORD = "Correct-horse-1"
 

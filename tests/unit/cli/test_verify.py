@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.contracts import ExpireUpdatesRequest
 from edgetrain.rounds.expire_updates import expire_updates
 from edgetrain.sdk.runs import documents as run_documents
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 
 @pytest.fixture

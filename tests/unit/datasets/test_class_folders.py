@@ -9,7 +9,7 @@ from edgetrain.datasets.images.class_folders import ClassFolders
 from edgetrain.datasets.images.class_layout import layout_of
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
-from tests.unit.fakes.tasks import edited
+from tests.helpers.fakes.tasks import edited
 
 COLOURS = {"red": (255, 0, 0), "Blue": (0, 0, 255)}
 

@@ -6,7 +6,7 @@ import pytest
 from edgetrain.datasets.arrays.client_files import HoldOut, NpzSource
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.builtin.digits import Digits
-from tests.unit.fakes.tables import table_source
+from tests.helpers.fakes.tables import table_source
 
 
 class Beats(Digits):

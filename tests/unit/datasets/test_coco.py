@@ -17,8 +17,8 @@ from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.coco import SIZES, THINGS, annotation, document, jpeg, things, write
-from tests.unit.fakes.pictures import exif
+from tests.helpers.fakes.coco import SIZES, THINGS, annotation, document, jpeg, things, write
+from tests.helpers.fakes.pictures import exif
 
 
 def change_all(part, **changes):

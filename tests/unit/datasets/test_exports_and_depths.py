@@ -16,9 +16,9 @@ from edgetrain.datasets.proposals import picture_task_source
 from edgetrain.datasets.splits import Split, splits_among
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
-from tests.unit.fakes.box_sets import DOG, YOLO, write_files
-from tests.unit.fakes.coco import things
-from tests.unit.fakes.tasks import edited
+from tests.helpers.fakes.box_sets import DOG, YOLO, write_files
+from tests.helpers.fakes.coco import things
+from tests.helpers.fakes.tasks import edited
 
 CLASSES = {"classes.txt": "cat\ndog\n"}
 

@@ -9,7 +9,7 @@ from edgetrain.errors import UsageError
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.tasks.proposals import task_for
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.box_sets import YOLO, coco, voc, write_files
+from tests.helpers.fakes.box_sets import YOLO, coco, voc, write_files
 
 #: The option that reads a format, or its name -> a file, its content, and a part of the message.
 FORMATS = {

@@ -8,7 +8,7 @@ import pytest
 from edgetrain.datasets.arrays.leaf import LeafSource
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes import leaf
+from tests.helpers.fakes import leaf
 
 FEMNIST = get_task("femnist")
 

@@ -6,7 +6,7 @@ import pytest
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tasks.files.starter import OwnTask
-from tests.unit.fakes.tables import table_source
+from tests.helpers.fakes.tables import table_source
 
 ALL = HoldOut(share=0)
 

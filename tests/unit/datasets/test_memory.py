@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from benchmarks.writers_files import write_leaf
+from tests.helpers.project import ROOT
 
-PROJECT = Path(__file__).parents[3]
 #: Imports a folder into a store that discards everything except what is read again, and prints the peak resident memory in kB.
 CHILD = """
 import dataclasses, re, sys
@@ -16,8 +16,8 @@ from pathlib import Path
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.datasets.arrays.leaf import LeafSource
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.stores import MemoryStore
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.stores import MemoryStore
 
 class Forgetful(MemoryStore):
     def put_once(self, key, body, **more):
@@ -37,7 +37,7 @@ print(re.search(r"VmHWM:\\s+(\\d+)", Path("/proc/self/status").read_text()).grou
 def examples_and_peak(folder: Path) -> tuple[int, float]:
     """Return the number of imported examples, and the child's peak memory in MB."""
     done = subprocess.run(
-        [sys.executable, "-c", CHILD, str(folder)], cwd=PROJECT, capture_output=True, text=True, check=True
+        [sys.executable, "-c", CHILD, str(folder)], cwd=ROOT, capture_output=True, text=True, check=True
     )
     examples, peak = map(int, done.stdout.split())
     return examples, peak * 1024 / 1e6

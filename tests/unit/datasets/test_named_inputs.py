@@ -20,10 +20,10 @@ from edgetrain.sdk.tasks.changes import upload_build
 from edgetrain.sdk.tasks.programs import current_program, store_build, use_program
 from edgetrain.tables import Category, Columns, Number
 from edgetrain.tasks.compiler import building
-from tests.unit.fakes.box_sets import write_files
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.site_data import spec_of
-from tests.unit.fakes.tasks import edited, replace_builds
+from tests.helpers.fakes.box_sets import write_files
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.site_data import spec_of
+from tests.helpers.fakes.tasks import edited, replace_builds
 
 NAMES = ("debt", "income", "age")
 X = pd.DataFrame(np.arange(36, dtype=np.float32).reshape(12, 3), columns=NAMES)

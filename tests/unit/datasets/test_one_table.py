@@ -7,8 +7,8 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.datasets.arrays.client_files import NpzSource
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
-from tests.unit.fakes.tables import table_source
-from tests.unit.fakes.tasks import edited
+from tests.helpers.fakes.tables import table_source
+from tests.helpers.fakes.tasks import edited
 
 ONE = TensorSpec(name="x", shape=(1,))
 CLASSES, PRICES = edited(("no", "yes"), x=ONE), edited(("price",), x=TensorSpec(name="x", shape=(2,)), loss="mse")

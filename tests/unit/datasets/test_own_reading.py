@@ -17,7 +17,7 @@ from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.runtime.metrics.tallies import examples_of, metrics_of, tally_of
 from edgetrain.runtime.own_data import OwnData, Reader
 from edgetrain.runtime.trainers.reading import read_again
-from tests.unit.fakes.reading import built_reader, numbers_in, reading_program
+from tests.helpers.fakes.reading import built_reader, numbers_in, reading_program
 
 ZERO = {"mean": np.zeros(1, np.float32)}
 STREAM = """class IterableDataset:

@@ -8,8 +8,8 @@ from edgetrain.datasets.boxes.coco import CocoFolder
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.box_sets import DOG, coco, splits, write_files
-from tests.unit.fakes.coco import jpeg, things
+from tests.helpers.fakes.box_sets import DOG, coco, splits, write_files
+from tests.helpers.fakes.coco import jpeg, things
 
 ALL = {"train": "ab", "validation": "c", "test": "d"}
 

@@ -17,8 +17,8 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.federation import OUTPUTS, memory_federation
-from tests.unit.fakes.pictures import PNG_SIGNATURE, chunk
+from tests.helpers.fakes.federation import OUTPUTS, memory_federation
+from tests.helpers.fakes.pictures import PNG_SIGNATURE, chunk
 
 DETECTION = get_task("detection")
 HALF = HoldOut(share=0.5)

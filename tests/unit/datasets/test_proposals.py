@@ -16,7 +16,7 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.tables import Category, Date, Number
 from edgetrain.tables.survey import Spread
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.tables import table_source, tables_in
+from tests.helpers.fakes.tables import table_source, tables_in
 
 SIZES = [[1.5, 20.0], [2.5, 40.0], [3.5, 30.0], [4.5, 70.0]]
 ROWS = 240

@@ -9,8 +9,8 @@ from edgetrain.errors import DatasetUnavailable, UsageError
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.reporter import reporter_of
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.box_sets import coco, voc, write_files
-from tests.unit.fakes.public import small_dataset
+from tests.helpers.fakes.box_sets import coco, voc, write_files
+from tests.helpers.fakes.public import small_dataset
 
 OWN_COPY = "Using your own copy"
 

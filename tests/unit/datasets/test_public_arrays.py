@@ -19,7 +19,7 @@ from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.reporter import SILENT
 from edgetrain.tasks.builtin.shakespeare import CHARACTERS
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.public_files import pictures, small_files
+from tests.helpers.fakes.public_files import pictures, small_files
 
 NAMES = ("mnist", "fashion-mnist", "cifar10", "heart", "shakespeare")
 

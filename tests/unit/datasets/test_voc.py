@@ -4,9 +4,9 @@ import pytest
 
 from edgetrain.datasets.boxes.voc import VocFolder
 from edgetrain.errors import DataFileInvalid
-from tests.unit.fakes.box_sets import CORNERS, DOG, splits, thing, voc, write_files
-from tests.unit.fakes.coco import jpeg, things
-from tests.unit.fakes.pictures import exif
+from tests.helpers.fakes.box_sets import CORNERS, DOG, splits, thing, voc, write_files
+from tests.helpers.fakes.coco import jpeg, things
+from tests.helpers.fakes.pictures import exif
 
 
 def read(folder, xml, more=(), **settings):

@@ -4,9 +4,9 @@ import pytest
 
 from edgetrain.datasets.boxes.yolo import YoloFolder
 from edgetrain.errors import DataFileInvalid
-from tests.unit.fakes.box_sets import DOG, YOLO, splits, write_files
-from tests.unit.fakes.coco import jpeg, things
-from tests.unit.fakes.pictures import exif
+from tests.helpers.fakes.box_sets import DOG, YOLO, splits, write_files
+from tests.helpers.fakes.coco import jpeg, things
+from tests.helpers.fakes.pictures import exif
 
 NAMES = "cat\ndog\n"
 ONE = {"a.jpg": None, "a.txt": YOLO, "classes.txt": NAMES}

@@ -1,3 +1,3 @@
-from localcloud.tests.unit.cloudfront.conftest import cloud, site, web
+from localcloud.tests.helpers.cloudfront import cloud, site, web
 
 __all__ = ["cloud", "site", "web"]  # fixtures: a web site without sockets

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.unit.cloudformation.conftest import Cloud, make_cloud
+from localcloud.tests.helpers.cloudformation import Cloud, make_cloud
 
 SNAPSHOTS = Path(__file__).parents[2] / "infrastructure" / "snapshots"
 #: In order of their dependencies.

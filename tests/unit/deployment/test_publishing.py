@@ -7,7 +7,7 @@ from botocore.exceptions import ClientError
 
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.cloud.web_site import KEPT_SECONDS, Site, SitePublisher, WebFile, read_bundle
-from localcloud.tests.unit.cloudfront.conftest import Clock
+from localcloud.tests.helpers.cloudfront import Clock
 
 FLAT = {
     "WebUrl": "https://d1.cloudfront.net",

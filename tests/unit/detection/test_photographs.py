@@ -10,7 +10,7 @@ from edgetrain import limits
 from edgetrain.detection.photographs import Header, read_header, scale
 from edgetrain.detection.pictures import read_picture
 from edgetrain.errors import PictureInvalid
-from tests.unit.fakes.pictures import exif, file_of, gradient, jpeg, segment, with_segments
+from tests.helpers.fakes.pictures import exif, file_of, gradient, jpeg, segment, with_segments
 
 
 def test_a_header_has_the_size_as_it_is_stored():

@@ -14,8 +14,8 @@ from PIL import Image
 from edgetrain import limits
 from edgetrain.detection.pictures import LARGEST_AS_IT_IS, fitting, media_type, read_picture, resize, shrink
 from edgetrain.errors import PictureInvalid
-from tests.unit.fakes import pictures
-from tests.unit.fakes.pictures import chunk, exif, file_of, gradient, jpeg, png, segment, with_segments
+from tests.helpers.fakes import pictures
+from tests.helpers.fakes.pictures import chunk, exif, file_of, gradient, jpeg, png, segment, with_segments
 
 WHITE = [255, 255, 255]
 

@@ -6,7 +6,17 @@ import pytest
 
 from edgetrain.detection.structure import EXIF_BYTES, essence
 from edgetrain.errors import PictureInvalid
-from tests.unit.fakes.pictures import PNG_SIGNATURE, chunk, exif, file_of, gradient, jpeg, png, segment, with_segments
+from tests.helpers.fakes.pictures import (
+    PNG_SIGNATURE,
+    chunk,
+    exif,
+    file_of,
+    gradient,
+    jpeg,
+    png,
+    segment,
+    with_segments,
+)
 
 EXIF = segment(0xE1, exif(6))
 FRAME = segment(0xC0, bytes((8, 0, 30, 0, 40, 1, 1, 0x11, 0)))

@@ -13,8 +13,8 @@ from edgetrain.detection.model_choice import LARGE
 from edgetrain.detection.verdicts import percent, verdict_of, verdict_on
 from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.runtime.metrics.tallies import findings_at, tally_of
-from tests.unit.fakes.echoes import detections
-from tests.unit.fakes.qualities import AQUARIUM, findings, quality
+from tests.helpers.fakes.echoes import detections
+from tests.helpers.fakes.qualities import AQUARIUM, findings, quality
 
 PICTURES = 60
 

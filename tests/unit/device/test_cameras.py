@@ -13,8 +13,8 @@ from edgetrain.device.inputs import Picture
 from edgetrain.device.running import Pauses, Runner
 from edgetrain.device.sources import StandardInput
 from edgetrain.errors import ApiUnavailable, InputInvalid, UsageError
-from tests.unit.fakes.pictures import jpeg
-from tests.unit.fakes.predictors import use_matrices
+from tests.helpers.fakes.pictures import jpeg
+from tests.helpers.fakes.predictors import use_matrices
 
 FRAME = jpeg()
 #: Its structure is intact, but it has no width.

@@ -8,11 +8,11 @@ import pytest
 from edgetrain.device.enrolling import join
 from edgetrain.device.identity import IDENTITY_FILE, KEY_FILE, read_identity
 from edgetrain.errors import ApiUnavailable
-from tests.unit.device.conftest import Machine
-from tests.unit.fakes.devices import API, Deployment
-from tests.unit.fakes.disks import StumblingDisk, full, killed, killed_while
-from tests.unit.fakes.pictures import jpeg
-from tests.unit.fakes.predictors import use_matrices
+from tests.helpers.devices.machines import Machine
+from tests.helpers.fakes.devices import API, Deployment
+from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.pictures import jpeg
+from tests.helpers.fakes.predictors import use_matrices
 
 #: More than the number of steps in an update.
 STEPS = 100

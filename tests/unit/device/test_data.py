@@ -8,9 +8,9 @@ from edgetrain.datasets.boxes import pictures
 from edgetrain.datasets.images import class_folders
 from edgetrain.device.data import DataFolder
 from edgetrain.errors import DataFileInvalid
-from tests.unit.fakes import site_data
-from tests.unit.fakes.programs import SPEC
-from tests.unit.test_entrances import EXPECTED, KINDS, pairs, picture
+from tests.helpers.data_kinds import EXPECTED, KINDS, pairs, picture
+from tests.helpers.fakes import site_data
+from tests.helpers.fakes.programs import SPEC
 
 X = np.arange(24, dtype=np.float32).reshape(4, 3, 2)
 

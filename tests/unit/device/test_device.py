@@ -10,9 +10,9 @@ from edgetrain.detection.pictures import read_picture
 from edgetrain.device.disk import Disk
 from edgetrain.device.enrolling import join
 from edgetrain.errors import ApiUnavailable, DeviceRefused, ModelDiverged, UsageError
-from tests.unit.device.conftest import Machine
-from tests.unit.fakes.devices import API, FOUND, Deployment
-from tests.unit.fakes.pictures import jpeg
+from tests.helpers.devices.machines import Machine
+from tests.helpers.fakes.devices import API, FOUND, Deployment
+from tests.helpers.fakes.pictures import jpeg
 
 
 def version_of(device) -> int | None:

@@ -6,19 +6,10 @@ import pytest
 
 from edgetrain.errors import DataInvalid, SiteInvalid
 from edgetrain.sdk.sites.device_policy import terms_of_policy
-from edgetrain.sdk.sites.owner import open_site
-from tests.unit.device.conftest import Client
-from tests.unit.fakes.programs import SPEC
-from tests.unit.owner.owners import PROGRAM
-
-ALLOWING = f'[tasks.toy]\ndata = "data"\nprograms = ["{PROGRAM}"]\nmin_examples = 9\n'
-
-
-def guarded(client: Client, text: str):
-    (client.folder / "site.toml").write_text(text)
-    data, terms = terms_of_policy(client.folder / "site.toml", "toy", None)
-    assert data == client.folder / "data"
-    return client.start(terms), open_site(client.folder / "site.toml", progress=False)
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.policies import ALLOWING, guarded
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.owners import PROGRAM
 
 
 def test_an_update_is_in_the_audit_log_and_leaves_without_loss_or_time(client: Client):

@@ -7,7 +7,7 @@ import tracemalloc
 import pytest
 
 from edgetrain.device.frames import Frames
-from tests.unit.fakes.pictures import gradient, jpeg, png
+from tests.helpers.fakes.pictures import gradient, jpeg, png
 
 THUMBNAIL = b"Exif\0\0" + jpeg(8, 8)
 PICTURES = [jpeg(), jpeg(41, progressive=True), jpeg(42, exif=THUMBNAIL), png(), jpeg(43, restart_marker_blocks=1)]

@@ -18,9 +18,9 @@ from edgetrain.device.running import Pauses, Runner
 from edgetrain.device.sources import Files, StandardInput
 from edgetrain.errors import ApiRefused, UsageError
 from edgetrain.sdk.fleet.devices import list_devices
-from tests.unit.fakes.api import detector
-from tests.unit.fakes.pictures import jpeg
-from tests.unit.fakes.predictors import spec_for, use_matrices
+from tests.helpers.fakes.api import detector
+from tests.helpers.fakes.pictures import jpeg
+from tests.helpers.fakes.predictors import spec_for, use_matrices
 
 HEADER = "Heat,Line,Age\n"
 

@@ -21,9 +21,9 @@ from edgetrain.device.keeping import Keeper, KeepOptions
 from edgetrain.device.scenes import Scenes, sights_of
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.option_words import as_flag
-from tests.unit.fakes.disks import StumblingDisk, full, killed, killed_while
-from tests.unit.fakes.pictures import exif, file_of
-from tests.unit.fakes.predictors import spec_for
+from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.pictures import exif, file_of
+from tests.helpers.fakes.predictors import spec_for
 
 LABELS = ("cat", "red fox")
 #: Doubtful, and too weak to be reported.

@@ -9,11 +9,10 @@ from edgetrain.contracts import Measuring
 from edgetrain.datasets.train_test_split import StableHoldOut, contents_of
 from edgetrain.federated import weights
 from edgetrain.runtime.metrics.tallies import tally_of
-from tests.unit.device.conftest import Client
-from tests.unit.device.test_device_policy import ALLOWING, guarded
-from tests.unit.device.test_joining import Station
-from tests.unit.device.test_privacy_limit import KEEPER, MASKS, OWN
-from tests.unit.owner.test_interruptions import MASKED
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.policies import ALLOWING, guarded
+from tests.helpers.devices.station import Station
+from tests.helpers.devices.terms import KEEPER, MASKED, MASKS, OWN
 
 X = np.random.default_rng(5).standard_normal((100, 3)).astype(np.float32)
 Y = (X.sum(1) > 0).astype(np.int32)

@@ -6,7 +6,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts.detectors import DEVICE_MEMORY
 from edgetrain.device import models
 from edgetrain.support.memory import usable_memory
-from tests.unit.fakes.devices import Deployment
+from tests.helpers.fakes.devices import Deployment
 
 
 def roll_out_large(cloud: Deployment, version: int) -> None:

@@ -9,17 +9,9 @@ from edgetrain.contracts import ClientHalf, CountedUpdate
 from edgetrain.device.allowed_code import allowed_code
 from edgetrain.errors import UsageError
 from edgetrain.federated import weights
-from tests.unit.device.conftest import Client
-from tests.unit.fakes.programs import SPEC
-
-#: Sends the number of its rounds that have counted.
-CODE = b"""
-class Counting:
-    def client(self, work):
-        work.state = {"rounds": work.state.get("rounds", 0) + 1}
-        return {name: 0 * values + work.state["rounds"] for name, values in work.weights.items()}
-"""
-SHA256 = hashlib.sha256(CODE).hexdigest()
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.terms import CODE, SHA256
+from tests.helpers.fakes.programs import SPEC
 
 
 def take_part(client: Client, number: int, last: CountedUpdate | None = None, codes=(SHA256,), code=CODE):

@@ -7,16 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from edgetrain.contracts import (
-    ClientPrivacy,
-    ClientSettings,
-    Masks,
-    NumberFormat,
-    PrivacySettings,
-    RunInput,
-    Ticket,
-    Uses,
-)
+from edgetrain.contracts import ClientPrivacy, ClientSettings, PrivacySettings, RunInput, Ticket, Uses
 from edgetrain.device.starting import open_participant
 from edgetrain.device.terms import terms_of_options
 from edgetrain.device.training import Trainer
@@ -25,25 +16,13 @@ from edgetrain.federated import headers, weights
 from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.masking.seeds import public_text
 from edgetrain.federated.privacy.accounting import epsilon_of, planned_share
-from edgetrain.federated.privacy.norm_limits import sigma_of
 from edgetrain.owner.audit import AuditLog
 from edgetrain.stores.folder import FolderStore
 from edgetrain.support.p256 import new_key
-from tests.unit.device.conftest import Client
-from tests.unit.device.test_joining import Station
-from tests.unit.fakes.programs import SPEC
-
-KEEPER = public_text(new_key())
-FORMAT = NumberFormat(cohort_size=8, fraction_bits=24, max_abs_delta=64.0, max_examples=1024)
-MASKS = Masks(keeper=KEEPER, nonce="ab" * 16, fewest=2, weighting="uniform", version=2)
-#: Each costs 1 / 4: one round has epsilon 1.99, two have 2.94, and three 3.71.
-OWN: dict[str, Any] = {
-    "privacy": ClientPrivacy(clip_norm=0.5, noise_multiplier=4.0),
-    "norm_statistics": "local",
-    "number_format": FORMAT,
-}
-NOISY = FORMAT.model_copy(update={"masked_bytes": 8, "masked_noise": round(sigma_of(0.5, 2.0, FORMAT, 8))})
-KEPT = OWN | {"privacy": ClientPrivacy(clip_norm=0.5), "masks": MASKS, "number_format": NOISY}
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.station import Station
+from tests.helpers.devices.terms import KEEPER, KEPT, MASKS, NOISY, OWN
+from tests.helpers.fakes.programs import SPEC
 
 
 def limited(client: Client, epsilon: float = 3.0, **more: Any) -> Trainer:

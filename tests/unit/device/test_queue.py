@@ -9,8 +9,8 @@ from edgetrain.device.choice import Choice
 from edgetrain.device.disk import Disk
 from edgetrain.device.queue import Queue, Sighting
 from edgetrain.errors import UsageError
-from tests.unit.fakes.devices import FOUND
-from tests.unit.fakes.disks import StumblingDisk, full, killed, killed_while
+from tests.helpers.fakes.devices import FOUND
+from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
 
 
 def sighting(name: str) -> Sighting:

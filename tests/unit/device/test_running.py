@@ -13,8 +13,8 @@ from edgetrain.device.running import Pauses, Runner
 from edgetrain.device.sources import PICTURE_ENDINGS, Files
 from edgetrain.errors import UsageError
 from edgetrain.fleet.pace import MODELS
-from tests.unit.fakes.devices import Deployment
-from tests.unit.fakes.pictures import jpeg
+from tests.helpers.fakes.devices import Deployment
+from tests.helpers.fakes.pictures import jpeg
 
 
 def test_a_folder_is_looked_at_by_name_and_each_picture_once(tmp_path: Path):

@@ -12,9 +12,9 @@ from edgetrain.errors import ApiRefused, ApiUnavailable, DataFileInvalid, Device
 from edgetrain.federated import weights
 from edgetrain.federated.masking.seeds import public_text
 from edgetrain.support.p256 import new_key
-from tests.unit.device.conftest import Client
-from tests.unit.fakes.rounds import refusal, spec_of
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.devices.machines import Client
+from tests.helpers.fakes.rounds import refusal, spec_of
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 AWAY = ApiUnavailable("nothing answers")
 

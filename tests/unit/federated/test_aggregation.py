@@ -24,9 +24,11 @@ from edgetrain.federated.strategies import Sums, get_strategy
 from edgetrain.federated.sums import number_format
 from edgetrain.federated.sums.aggregation import Update, UpdateRules, sum_updates
 from edgetrain.federated.weights import encode as encode_tensors
-from tests.unit.fakes.updates import (
+from tests.helpers.fakes.updates import (
+    B,
     Pieces,
     RecordingSource,
+    W,
     add,
     encode,
     exact_average,
@@ -37,7 +39,6 @@ from tests.unit.fakes.updates import (
     update,
 )
 
-B, W = 8.0, 2**20
 SPECS = specs_of(4, 1, 6)
 SIZE = 11
 #: Any float32 in [-B, B], including subnormals and both zeros.

@@ -8,7 +8,7 @@ import safetensors.numpy
 
 from edgetrain import keys
 from edgetrain.checks.inputs import parse_input
-from edgetrain.contracts import ClientSettings, RunInput
+from edgetrain.contracts import RunInput
 from edgetrain.errors import InvalidRunInput, UpdateDtypeDiffers, UpdateNamesDiffer, UpdateNotFinite, UpdateOutOfBounds
 from edgetrain.federated import weights
 from edgetrain.federated.headers import MemorySource
@@ -17,13 +17,12 @@ from edgetrain.federated.protocol.formats import Int8, Plain, rules_of
 from edgetrain.federated.protocol.int8 import SCALES, scale_of
 from edgetrain.federated.sums.aggregation import Update, add_scaled, open_good
 from edgetrain.rounds.verification.verify_run import verify_run
-from tests.unit.fakes.programs import SPEC as TOY
-from tests.unit.fakes.updates import Pieces, flat, specs_of
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-from tools.golden_training import golden_terms
+from tests.helpers.fakes.programs import SPEC as TOY
+from tests.helpers.fakes.updates import Pieces, flat, specs_of
+from tests.helpers.int8_terms import TERMS
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 SPEC = TOY.model_copy(update={"weights": specs_of(70_000, 5, 0, 300), "statistics": ("w1",)})
-TERMS = golden_terms(1, ClientSettings(), 0).model_copy(update={"update_format": "int8"})
 BASE = "ab" * 32
 RULES = rules_of(TERMS, SPEC, BASE)
 

@@ -9,11 +9,12 @@ from edgetrain.checks.memory import check_memory
 from edgetrain.contracts import StrategySettings, TensorSpec
 from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import next_model, orthogonal, weights
+from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.strategies import get_strategy
 from edgetrain.federated.sums import number_format
 from edgetrain.support.function_memory import FunctionMemory
-from tests.unit.fakes.programs import SPEC
-from tests.unit.federated.test_aggregation import B, MemorySource, Pieces, W
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.updates import B, Pieces, W
 
 
 def by_decomposition(matrix):

@@ -9,7 +9,7 @@ from edgetrain.federated.privacy import private_sums
 from edgetrain.federated.privacy.clipping import SCALED
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.norm_limits import sigma_of
-from tests.unit.federated.test_int8 import TERMS
+from tests.helpers.int8_terms import TERMS
 
 SPECS = (TensorSpec(name="kernel", shape=(5, 7)), TensorSpec(name="bias", shape=(7,)))
 FORMAT: NumberFormat = TERMS.number_format

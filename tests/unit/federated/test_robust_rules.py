@@ -20,7 +20,7 @@ from edgetrain.federated.sums.aggregation import UpdateRules
 from edgetrain.federated.sums.combining import Ranges, combine_updates
 from edgetrain.federated.sums.distances import inner_products, squared_distances
 from edgetrain.federated.sums.number_format import choose
-from tests.unit.fakes.updates import Pieces, specs_of, update
+from tests.helpers.fakes.updates import Pieces, specs_of, update
 
 NAMES = sorted(ROBUST_RULES)
 FORMAT = choose(32, 8.0, 2**20)

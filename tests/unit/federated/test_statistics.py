@@ -14,7 +14,7 @@ from edgetrain.federated.next_model import make_next_model
 from edgetrain.federated.strategies import FedAdam, FedAvg, state_names
 from edgetrain.federated.sums import number_format
 from edgetrain.federated.sums.aggregation import UpdateRules, check_update, sum_updates
-from tests.unit.fakes.updates import Pieces, encode, flat, specs_of, update
+from tests.helpers.fakes.updates import Pieces, encode, flat, specs_of, update
 
 FORMAT = number_format.choose(2, limits.DEFAULT_MAX_ABS_DELTA, limits.DEFAULT_MAX_EXAMPLES)
 SPECS = specs_of(2, 3, 2)

@@ -6,7 +6,7 @@ import pytest
 from edgetrain.contracts import FrozenWeight, TaskSpec
 from edgetrain.errors import ProgramInvalid
 from edgetrain.federated.templates import frozen_with
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.fakes.programs import SPEC
 
 KERNEL, BIAS = np.arange(6, dtype=np.float32).reshape(3, 2), np.array([7, 8], np.float32)
 #: "ab", two numbers, "cd", the kernel with its axes exchanged, "e"

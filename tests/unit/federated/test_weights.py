@@ -25,7 +25,7 @@ from edgetrain.errors import (
 )
 from edgetrain.federated import weights
 from edgetrain.federated.headers import FIRST_BYTES, Header, check_metadata, check_tensors, read_header
-from tests.unit.fakes.updates import RecordingSource
+from tests.helpers.fakes.updates import RecordingSource
 
 SPECS = (TensorSpec(name="kernel", shape=(2, 3)), TensorSpec(name="bias", shape=(3,)))
 TENSORS = {"kernel": np.arange(6, dtype=np.float32).reshape(2, 3), "bias": np.ones(3, np.float32)}

@@ -9,7 +9,7 @@ from tools import pages
 
 def test_the_page_has_the_current_table() -> None:
     standing = pages.standing(fleet_price.PAGE, "fleet price")
-    assert standing == fleet_price.table(), "run: python -m benchmarks.fleet_price --write"
+    assert standing == fleet_price.table(), "run: make generate"
 
 
 @pytest.mark.parametrize("devices", [10_000, 100_000])

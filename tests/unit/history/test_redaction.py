@@ -7,8 +7,8 @@ from edgetrain.history.public import PublicHistory
 from edgetrain.history.reading import read_facts
 from edgetrain.history.redaction import redact_round, redact_summary
 from edgetrain.history.rounds import RoundSummary
-from tests.unit.reporting.conftest import made
-from tests.unit.rounds.conftest import RUN
+from tests.helpers.reports.runs import made
+from tests.helpers.rounds.federation import RUN
 
 REFUSED = (Refusal(run_id=RUN, round=1, client="client-000", error="UpdateNotFinite", message="no"),)
 

@@ -7,7 +7,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import Receipt, Refusal, TicketRow
 from edgetrain.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
-from tests.unit.fakes.federation import DIGEST, PlayedRun, memory_federation
+from tests.helpers.fakes.federation import DIGEST, PlayedRun, memory_federation
 
 
 @pytest.fixture

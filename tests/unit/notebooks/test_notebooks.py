@@ -16,7 +16,7 @@ def test_there_are_notebooks():
 
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 def test_a_notebook_is_stripped(path):
-    assert path.read_text() == stripped(path.read_text()), "`.venv/bin/python -m notebooks.strip`, then commit"
+    assert path.read_text() == stripped(path.read_text()), "`make generate`, then commit"
 
 
 def test_outputs_are_removed_and_the_text_stays(monkeypatch, tmp_path):

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.device.conftest import Client
+from tests.helpers.devices.machines import Client
 
 
 @pytest.fixture

@@ -11,10 +11,10 @@ from edgetrain.sdk.sites import serving
 from edgetrain.sdk.sites.checking import cores_of
 from edgetrain.sdk.sites.owner import open_site
 from edgetrain.site.policy_file import policy_of
-from tests.unit.device.test_privacy_limit import OWN
-from tests.unit.fakes.cores import has_cores
-from tests.unit.fakes.programs import ToyProgram
-from tests.unit.owner.owners import OnServer, WithPolicy
+from tests.helpers.devices.terms import OWN
+from tests.helpers.fakes.cores import has_cores
+from tests.helpers.fakes.programs import ToyProgram
+from tests.helpers.owners import OnServer, WithPolicy
 
 IN_ACCOUNT = {"name": "a", "account": "1" * 12, "operator": "2" * 12, "api": "https://api.example"}
 TASKS = {"tasks": {"toy": {"data": "s3://bucket/"}}}

@@ -8,11 +8,10 @@ from edgetrain.contracts import Measuring
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.device.conftest import Client
-from tests.unit.fakes.flower import app_file, node_folder
-from tests.unit.owner import test_trainers_data
-from tests.unit.owner.owners import OnServer, WithPolicy
-from tests.unit.owner.test_trainers_data import LOOSE, Work, told
+from tests.helpers.devices.machines import Client
+from tests.helpers.fakes.flower import app_file, node_folder
+from tests.helpers.owners import OnServer, WithPolicy
+from tests.helpers.trainers.work import LOOSE, Work, told
 
 ASKED = Measuring(work="train", run_id="run", round=2, wants_metrics=True, least_examples=1)
 
@@ -23,7 +22,7 @@ def work(client: Client, monkeypatch: pytest.MonkeyPatch) -> Work:
         return load_or_build(task_of_file(app_file(folder)))
 
     monkeypatch.setattr("edgetrain.device.starting.load_program", load_program)
-    monkeypatch.setattr(test_trainers_data, "built_reader", built)
+    monkeypatch.setattr("tests.helpers.trainers.work.built_reader", built)
     return Work(client)
 
 

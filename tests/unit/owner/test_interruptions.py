@@ -13,14 +13,12 @@ from edgetrain.contracts import ClientHalf, UpdateOffer
 from edgetrain.errors import DeviceLedgerUnusable
 from edgetrain.owner.audit import AuditLog
 from edgetrain.stores.folder import FolderStore
-from tests.unit.device.conftest import Client
-from tests.unit.device.test_own_state import CODE, SHA256
-from tests.unit.device.test_privacy_limit import KEEPER, KEPT
-from tests.unit.fakes.disks import full, killed, killed_while
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.terms import CODE, KEEPER, KEPT, MASKED, SHA256
+from tests.helpers.fakes.disks import full, killed, killed_while
+from tests.helpers.fakes.programs import SPEC
 
 LIMITED = {"max_epsilon": 3.0, "mask_keeper": KEEPER}
-MASKED = {"masks": KEPT["masks"], "number_format": KEPT["number_format"].model_copy(update={"masked_noise": None})}
 
 
 def watch(client: Client, patch: pytest.MonkeyPatch, step: Callable[[str], None]) -> None:

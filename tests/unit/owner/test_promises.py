@@ -14,9 +14,9 @@ from edgetrain.contracts import ClientPrivacy
 from edgetrain.device.terms import terms_of_options
 from edgetrain.errors import DeviceLedgerUnusable, EdgetrainError
 from edgetrain.federated import weights
-from tests.unit.device.conftest import Client
-from tests.unit.device.test_privacy_limit import KEEPER, KEPT, OWN
-from tests.unit.owner.owners import OnServer, WithOptions, WithPolicy
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.terms import KEEPER, KEPT, OWN
+from tests.helpers.owners import OnServer, WithOptions, WithPolicy
 
 #: The epsilon after this many rounds of `OWN` or `KEPT`.
 EPSILON = (0, 1.99, 2.94, 3.71, 4.38, 4.98)

@@ -1,90 +1,40 @@
 """A trainer's own `read` at a site and on a device: which of an owner's rules hold, and what the operator learns."""
 
-import hashlib
 import time
 from contextlib import nullcontext
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 import pytest
 
-from edgetrain.contracts import Invitation, InvitedTask, Measuring, program_hash
+from edgetrain.contracts import Invitation, InvitedTask, Measuring
 from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.device.data import DataFolder
-from edgetrain.device.terms import terms_of_options
-from edgetrain.device.training import Trainer
 from edgetrain.errors import DataFileInvalid, SiteInvalid
-from edgetrain.federated import weights
 from edgetrain.federated.protocol.features import program_features
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.owner import new_site, open_site
-from tests.unit.device.conftest import Client
-from tests.unit.device.test_privacy_limit import OWN
-from tests.unit.fakes.devices import API
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.reading import built_reader, numbers_in
-from tests.unit.owner.owners import OnServer, WithOptions, WithPolicy
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.terms import OWN
+from tests.helpers.fakes.devices import API
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.reading import built_reader, numbers_in
+from tests.helpers.owners import OnServer, WithOptions, WithPolicy
+from tests.helpers.trainers.work import LOOSE, Work, told
 
 HELD = StableHoldOut(0.2).by_number("", 60)
-SCALED = """name, unscaled = "toy", train
-train = lambda weights, data, batches: {"mean": unscaled(weights, data, batches)["mean"] / 100}
-"""
 BY_ORDER = """def train(weights, data, batches):
     return {"mean": np.sin(np.concatenate([*batches])) @ np.cos(np.arange(len(data)))[:, None] / 100}
 """
 WHOLE = "def train(weights, data):\n    return {'mean': np.full(1, len(data.files) / 100)}\n"
 STREAM = "read = lambda folder: set(range(60))\n"
-LOOSE = 'order = "trainer"\nmin_steps = 1\n'
-
-
-@dataclass
-class Work:
-    """A trainer whose update is a hundredth of the mean of the numbers that it trains on, and a folder with 0 to 59."""
-
-    client: Client
-    more: str = ""
-
-    def __post_init__(self) -> None:
-        self.built = built_reader(self.client.folder, SCALED + self.more)
-        self.code, self.client._load = self.built.spec.trainer.code, load_program
-        self.files = [self.built.files[name] for name in ("trainer.tar.gz", "task.json", "weights.safetensors")]
-        self.program = program_hash(*(hashlib.sha256(body).hexdigest() for body in self.files[:2]))
-        self.data = numbers_in(self.client.folder / "data", range(60))
-
-    def terms(self, **changes: Any) -> dict[str, Any]:
-        files = dict(zip(("program", "spec", "weights"), map(self.client.cloud.file, self.files), strict=True))
-        return files | {"trainer": self.code, "settings": self.built.spec.client} | changes
-
-    def owner(self, kind: type[WithPolicy], rules: str = "", *, allows: bool = True) -> Any:
-        """Return a device or a site with these further lines in its policy."""
-        trainers = f'trainers = ["{self.code}"]\n' if allows else ""
-        text = f'[tasks.toy]\ndata = "data"\nprograms = ["{self.program}"]\nmin_examples = 30\n{trainers}{rules}'
-        owner, file = kind(self.client, place="."), self.client.folder / "site.toml"
-        owner.file = lambda beginning="": (file.write_text(beginning + text), file)[1]
-        return owner
-
-    def device(self) -> Trainer:
-        data = DataFolder(self.data, self.client.said.append, may_be_own=True)
-        terms = terms_of_options("toy", codes=(self.code,))
-        return Trainer(self.client.api, data, terms, load_program, folder=self.client.folder / "device")
-
-    def sent(self) -> tuple[int, float]:
-        """Return the examples that the last update counts for, and its value times 100."""
-        cloud = self.client.cloud
-        return cloud.offers[-1].num_examples, round(100 * weights.decode(cloud.counted[-1])["mean"].item(), 3)
 
 
 @pytest.fixture
 def client(client: Client, monkeypatch: pytest.MonkeyPatch) -> Client:
     monkeypatch.setattr("edgetrain.device.starting.load_program", load_program)
     return client
-
-
-def told(owner: WithPolicy) -> str:
-    return owner.shown + " ".join(note for entry in owner.log().entries for note in entry.notes)
 
 
 def test_a_site_trains_on_all_but_its_test_set_and_reads_changed_files_anew(client: Client) -> None:

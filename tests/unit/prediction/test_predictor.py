@@ -23,7 +23,7 @@ from edgetrain.prediction.raw_inputs import mark_of_arrays
 from edgetrain.prediction.reading import read_body
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.tasks.builtin import objects
-from tests.unit.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
 
 ROW = {"Heat": 81.5, "Line": "B", "Age": None}
 ENCODED = [81.5, 0, 1, 7, 1]

@@ -8,7 +8,7 @@ from tools import costs, pages
 
 
 def test_the_page_has_the_current_table() -> None:
-    assert pages.standing(costs.PAGE, "costs") == costs.table(), "run: python -m tools.costs"
+    assert pages.standing(costs.PAGE, "costs") == costs.table(), "run: make generate"
 
 
 def test_the_columns_add_up_to_the_whole_run() -> None:

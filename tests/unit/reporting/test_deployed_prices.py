@@ -14,8 +14,8 @@ from edgetrain.rounds.budget import cost_of_round
 from edgetrain.sdk.cloud.federation import Federation as Deployed
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.support.function_memory import FunctionMemory
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-from tests.unit.sdk.test_planning import Ticking, deployed, play
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.planning import Ticking, deployed, play
 
 LARGE = FunctionMemory(client_mb=10_240, server_mb=4_096)
 

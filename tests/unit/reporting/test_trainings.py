@@ -14,10 +14,10 @@ from edgetrain.reporting.png import png
 from edgetrain.reporting.trainings.facts import read_training_facts
 from edgetrain.reporting.trainings.reproduce import train_command
 from edgetrain.stores.central.jobs import JobUsage
-from tests.unit.fakes.qualities import AQUARIUM
-from tests.unit.reporting.reading_html import Page, parse
-from tests.unit.reporting.test_page import HOSTILE, stands_alone
-from tests.unit.reporting.trainings import ID, Trained, begun, pictures, promoted, score
+from tests.helpers.fakes.qualities import AQUARIUM
+from tests.helpers.reports.pages import HOSTILE, stands_alone
+from tests.helpers.reports.reading_html import Page, parse
+from tests.helpers.reports.trainings import ID, Trained, begun, pictures, promoted, score
 
 
 def page_of(trained: Trained, *, shown: int = 4) -> Page:

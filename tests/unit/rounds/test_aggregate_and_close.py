@@ -10,10 +10,10 @@ from edgetrain import keys, limits
 from edgetrain.errors import DataInvalid, ObjectNotFound, UpdateLate
 from edgetrain.federated import weights
 from edgetrain.rounds.close_round import mean_loss
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.stores import MemoryStore, MemoryWriter
-from tests.unit.fakes.updates import RecordingSource
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.stores import MemoryStore, MemoryWriter
+from tests.helpers.fakes.updates import RecordingSource
+from tests.helpers.rounds.federation import RUN, Federation
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.runtime.metrics.evaluation import spread_of
 from edgetrain.stores.base import read_record
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.rounds.federation import RUN, Federation
 
 
 def evaluated(world: Federation, number: int = 1) -> EvaluatedRound:

@@ -14,9 +14,9 @@ from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import strategies, weights
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.runs.strategies import upload_strategy
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import RUN, Federation, put_program
-from tests.unit.rounds.test_masked_rounds import world
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN, Federation, put_program
+from tests.helpers.rounds.privacy import world
 
 ROUNDS, CLIENTS = 5, [f"client-{number:02d}" for number in range(10)]
 RATE, STEPS = SPEC.client.learning_rate, SPEC.client.epochs

@@ -13,7 +13,7 @@ from edgetrain.history.reading import read_facts
 from edgetrain.reporting.costs import cost_of
 from edgetrain.reporting.reproduce import federate_command
 from edgetrain.stores.fleet.tickets import KEPT_SECONDS
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 
 def world_of(clients: int) -> Federation:

@@ -12,9 +12,9 @@ from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.erasure.erase import erase_client
 from edgetrain.stores.deletions import content_of, delete_content
 from edgetrain.stores.folder import FolderStore
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.rounds.conftest import RUN, Federation, put_program
-from tests.unit.rounds.test_masked_rounds import world
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.rounds.federation import RUN, Federation, put_program
+from tests.helpers.rounds.privacy import world
 
 COHORTS = [["client-00", "client-01"], ["client-02", "client-03"], ["client-01", "client-02"]]
 PRIVATE = {"clip_norm": 0.5, "noise_multiplier": 1.0}

@@ -42,13 +42,13 @@ from edgetrain.runtime.metrics.tally_parts import counted_mean
 from edgetrain.sdk.data.erasure.updates import delete_updates
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.support.p256 import new_key
-from tests.unit.fakes.api import detector
-from tests.unit.fakes.aws import fake_aws
-from tests.unit.fakes.contributions import masked_of, one_at_a_time, update_of
-from tests.unit.fakes.echoes import detections
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import ARN, RUN, put_program
-from tests.unit.rounds.test_devices_in_rounds import Mixed, make_mixed
+from tests.helpers.fakes.api import detector
+from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.contributions import masked_of, one_at_a_time, update_of
+from tests.helpers.fakes.echoes import detections
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import ARN, RUN, put_program
+from tests.helpers.rounds.mixed import Mixed, make_mixed
 
 #: A device's correct answers and its test examples; None if it has no test set.
 Score = tuple[int, int] | None

@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -12,7 +12,6 @@ import pytest
 
 from edgetrain import keys
 from edgetrain.api.http import Request
-from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.contracts import CountedUpdate, Ticket
 from edgetrain.errors import QuorumNotReached, RequestRefused, TransientError
@@ -20,64 +19,15 @@ from edgetrain.federated import weights
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.federated.protocol.features import CODE, FEATURES
-from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.verification.verify_run import verify_run
-from edgetrain.stores.fleet.devices import DynamoDevices
-from edgetrain.stores.fleet.tickets import DynamoTickets
-from edgetrain.stores.rows import TableRows, row_key
-from edgetrain.stores.state_table import DynamoStateTable
+from edgetrain.stores.rows import row_key
 from edgetrain.support.p256 import new_key
-from tests.unit.fakes.aws import fake_aws
-from tests.unit.fakes.contributions import (
-    Bucket,
-    Contributors,
-    MemoryTasks,
-    create_state_table,
-    masked_of,
-    one_at_a_time,
-    update_of,
-)
-from tests.unit.fakes.programs import CENTRED, SPEC, CentredProgram, ToyPrograms
-from tests.unit.fakes.stores import MemoryStore, MemoryTickets
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-
-
-@dataclass
-class Mixed(Federation):
-    """A federation with its state table in moto's table, because devices' receipts are transactions."""
-
-    waiting: MemoryTasks = field(default_factory=MemoryTasks)
-    contributors: Contributors = None  # type: ignore[assignment]
-
-    def begin(self, **given: Any) -> None:
-        """Start a run with four functions' clients and two devices, and open its first round."""
-        sizes = {"lambda": 4, "device": 2}
-        self.start(**{"clients_per_round": 6, "cohort": sizes, "updates_per_tile": 3, **given})
-        self.select()
-        self.invite(self.waiting)
-
-    def ticket(self, device: str) -> Ticket:
-        ticket = self.contributors.ticket(device, "toy")
-        assert ticket is not None
-        return ticket
-
-
-def make_mixed(dynamodb: Any, table: str) -> Mixed:
-    """Return a federation with only data, a program and an empty state table."""
-    create_state_table(dynamodb, table)
-    stores = RoundStores(
-        data=MemoryStore(),
-        runs=Bucket(),
-        models=Bucket(),
-        state_table=DynamoStateTable(dynamodb, table),
-        tickets=DynamoTickets(dynamodb, table),
-    )
-    made = Mixed(stores=stores)
-    rounds = Rounds(stores.tickets, made.waiting, stores.models, stores.runs, now=made.clock)  # type: ignore[arg-type]
-    made.contributors = Contributors(rounds, DynamoDevices(TableRows(dynamodb, table)))
-    put_data(stores, clients=10)
-    put_program(stores)
-    return made
+from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.contributions import masked_of, one_at_a_time, update_of
+from tests.helpers.fakes.programs import CENTRED, SPEC, CentredProgram, ToyPrograms
+from tests.helpers.fakes.stores import MemoryTickets
+from tests.helpers.rounds.federation import RUN, put_program
+from tests.helpers.rounds.mixed import Mixed, make_mixed
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.stores.base import read_record
 from edgetrain.stores.causes import failure_of
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.rounds.conftest import ARN, RUN, Federation
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.rounds.federation import ARN, RUN, Federation
 
 
 def publish(world: Federation, run_id: str = RUN) -> int:

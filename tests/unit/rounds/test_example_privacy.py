@@ -16,10 +16,10 @@ from edgetrain.sdk.privacy.budgets import read_privacy, set_budget
 from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.runs.records import read_run
-from tests.unit.fakes.programs import CENTRED, SPEC
-from tests.unit.rounds.conftest import RUN, put_program
-from tests.unit.rounds.test_privacy_origins import published, with_origin
-from tests.unit.sdk.test_planning import deployed
+from tests.helpers.fakes.programs import CENTRED, SPEC
+from tests.helpers.rounds.federation import RUN, put_program
+from tests.helpers.rounds.planning import deployed
+from tests.helpers.rounds.privacy import published, with_origin
 
 NOISY = {"noise_multiplier": 2.0}
 #: The toy task's two epochs at the default sampling rate.

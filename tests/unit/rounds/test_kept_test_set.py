@@ -8,8 +8,8 @@ from edgetrain import keys, limits
 from edgetrain.contracts import FileEntry
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.rounds.shared import read_test_set
-from tests.unit.fakes.stores import memory_stores
-from tests.unit.rounds.conftest import Federation
+from tests.helpers.fakes.stores import memory_stores
+from tests.helpers.rounds.federation import Federation
 
 KEY = keys.test_data("toy", "d1")
 

@@ -17,17 +17,9 @@ from edgetrain.federated.privacy.private_sums import seed_of
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.support.p256 import new_key
-from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
-from tests.unit.fakes.stores import memory_stores
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-
-
-def world(keeper: Keeper | None = None, **more) -> Federation:
-    """Return a federation with a mask keeper."""
-    stores = replace(memory_stores(), keeper=keeper or Keeper(new_key(), MemoryAnswers()))
-    made = Federation(stores, **more)
-    put_data(made.stores, clients=10)
-    return made
+from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.privacy import world
 
 
 @pytest.fixture

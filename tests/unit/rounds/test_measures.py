@@ -9,7 +9,7 @@ from edgetrain.contracts import STARTED_BY, FailRunRequest, PublishModelRequest
 from edgetrain.errors import QuorumNotReached, TransientError
 from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
-from tests.unit.rounds.conftest import ARN, RUN, Federation
+from tests.helpers.rounds.federation import ARN, RUN, Federation
 
 
 def taken(federation: Federation) -> dict[str, list[float]]:

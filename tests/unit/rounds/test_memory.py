@@ -17,10 +17,10 @@ from edgetrain.lambda_entry.state_entry import round_stores
 from edgetrain.rounds.train_client import Programs
 from edgetrain.stores.folder import FolderStore
 from edgetrain.support.function_memory import FunctionMemory
-from tests.unit.fakes.programs import SPEC, ToyProgram
-from tests.unit.fakes.stores import memory_stores
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-from tests.unit.rounds.test_state_entry import NAMES
+from tests.helpers.fakes.programs import SPEC, ToyProgram
+from tests.helpers.fakes.stores import memory_stores
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.handlers import NAMES
 
 #: Parameters of a model of 100 MB.
 HUNDRED_MB = 100 * limits.MIB // 4

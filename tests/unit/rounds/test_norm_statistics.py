@@ -11,8 +11,8 @@ from edgetrain.federated import weights
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.base import read_record
-from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 
 @pytest.fixture

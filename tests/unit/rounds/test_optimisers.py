@@ -11,8 +11,8 @@ from edgetrain.contracts import ClientSettings, ClosedRound, RunInput, RunRecord
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.strategies import Sums, get_strategy
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN, Federation
 
 STRATEGIES = ["fedavgm", "fedadagrad", "fedadam", "fedyogi"]
 

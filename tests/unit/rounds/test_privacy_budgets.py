@@ -20,8 +20,8 @@ from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.reserve_privacy import reserve_privacy
 from edgetrain.stores.executions import Execution
-from tests.unit.rounds.conftest import ARN, RUN
-from tests.unit.rounds.test_private_runs import budget
+from tests.helpers.rounds.federation import ARN, RUN
+from tests.helpers.rounds.privacy import budget
 
 #: Four such rounds have epsilon 1.99, five 2.26, and eight 2.94.
 GIVEN = {"rounds": 4, "clients_per_round": 10, "privacy": {"clip_norm": 1, "noise_multiplier": 4}}

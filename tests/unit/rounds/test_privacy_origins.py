@@ -6,45 +6,17 @@ import dp_accounting
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import (
-    DataIndex,
-    EvaluatedRound,
-    Manifest,
-    ProgramPointer,
-    RunRecord,
-    TaskOrigin,
-    TrainClientRequest,
-)
+from edgetrain.contracts import DataIndex, EvaluatedRound, RunRecord, TaskOrigin
 from edgetrain.errors import DataInvalid, InvalidRunInput, QuorumNotReached, TrainingFailed
 from edgetrain.federated.privacy.conditions import conditions_of
 from edgetrain.federated.privacy.origins import redacted_lineage
-from edgetrain.rounds.run_loop import execute_run
-from edgetrain.rounds.train_client import train_client
 from edgetrain.stores.base import read_record
-from tests.unit.fakes.programs import CENTRED, SPEC
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.fakes.programs import CENTRED, SPEC
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.privacy import published, with_origin
 
 PRIVATE = {"clip_norm": 0.5, "noise_multiplier": 2.0}
 HELD_OUT = {"kind": "npz"}
-
-
-def published(world, run_id, **given):
-    """Play a whole run in which every client is drawn, and return its manifest."""
-
-    def train(cohort, batches):
-        for batch in batches:
-            request = TrainClientRequest(run_id=run_id, round=cohort.round, batch=batch, deadline=cohort.deadline)
-            train_client(world.sessions, world.programs, request)
-
-    given = {"task": "toy", "rounds": 2, "clients_per_round": 10, **given}
-    done = execute_run(world.stores, world.sessions, world.programs, run_id, given, train, lambda _: None)
-    return read_record(world.stores.models, done.manifest_key, Manifest)
-
-
-def with_origin(world, origin):
-    key = keys.program_pointer("toy")
-    pointer = read_record(world.stores.models, key, ProgramPointer).model_copy(update={"origin": origin})
-    world.stores.models.put(key, pointer.model_dump_json().encode())
 
 
 def with_data(clients=10, source=HELD_OUT, spec=SPEC):

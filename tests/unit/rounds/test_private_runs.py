@@ -14,7 +14,8 @@ from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.privacy.private_sums import seed_of
 from edgetrain.federated.weights import decode
 from edgetrain.rounds.publish_model import publish_model
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.rounds.federation import RUN, Federation
+from tests.helpers.rounds.privacy import budget
 
 PRIVATE = {"clip_norm": 0.5, "noise_multiplier": 1.0}
 SECRET = bytes(range(32))
@@ -150,10 +151,6 @@ def test_a_round_takes_its_share_once(federation):
     assert (share.rounds, share.noise_multiplier, share.sampling_probability) == (1, 1.0, 0.6)
     federation.reserve(2)
     assert [share.rounds for share in federation.state_table.privacy_budget("toy").runs] == [2]
-
-
-def budget(world, epsilon):
-    world.state_table.change_privacy_budget("toy", lambda row: row.model_copy(update={"epsilon": epsilon}))
 
 
 def test_no_run_begins_without_room_for_its_rounds(federation):

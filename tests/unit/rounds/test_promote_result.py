@@ -23,29 +23,17 @@ from edgetrain.rounds import promote_result as step
 from edgetrain.rounds.live_comparison import _reads_alike, measure_live
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.runtime.detector import Detector
-from edgetrain.runtime.frozen import Measured
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.central.promotions import Promotions
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.sagemaker import Bucket
-from tests.unit.rounds.conftest import RUN
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.sagemaker import Bucket
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.rounds.models import as_if_frozen, scoring
 
 POINTER = keys.served_pointer("toy")
-
-
-def scoring(value):
-    return lambda *_: None if value is None else Measured({SPEC.metrics[0]: value}, {})
-
-
-def as_if_frozen(patch) -> None:
-    patch.setattr("edgetrain.checks.run.check_combinations", lambda _: None)
-    patch.setattr("edgetrain.checks.client_settings.check_combinations", lambda _: None)
-    patch.setattr(step, "load_tested", lambda *_: None)
-    patch.setattr(step, "unusable", lambda _: None)
-    patch.setattr(step, "measure", scoring(0.8))
 
 
 def publish(federation):

@@ -8,8 +8,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.errors import QuorumNotReached
 from edgetrain.federated import weights
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN, Federation
 
 
 def tensors(**changes: np.ndarray | None) -> dict[str, np.ndarray]:

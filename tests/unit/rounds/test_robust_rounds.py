@@ -7,8 +7,8 @@ from edgetrain.contracts import ROBUST_RULES
 from edgetrain.errors import InvalidRunInput, QuorumNotReached
 from edgetrain.federated import weights
 from edgetrain.rounds.verification.verify_run import verify_run
-from tests.unit.fakes.programs import CENTRED, CentredProgram, ToyPrograms
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.fakes.programs import CENTRED, CentredProgram, ToyPrograms
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 
 def play(name, tile, *, clients=10, liar=None, server_learning_rate=1, **given):

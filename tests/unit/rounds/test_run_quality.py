@@ -1,40 +1,21 @@
 """What a run records and publishes about its last detector."""
 
-import hashlib
-
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, FileEntry, Manifest, PublishModelRequest, RunRecord
+from edgetrain.contracts import Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.quality import RunQuality
 from edgetrain.detection.findings import findings_in
 from edgetrain.detection.verdicts import verdict_on
-from edgetrain.federated import weights
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting.page import report
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.run_quality import record_quality
 from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.stores.base import find_record, read_record
-from tests.unit.fakes.echoes import detections
-from tests.unit.rounds.conftest import RUN, Federation, put_data
-
-TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)
-
-
-def as_detector(world: Federation, run: RunRecord) -> None:
-    """Give the toy task the images of a detector whose answers are its input."""
-    _, x, y = detections()
-
-    def put(key: str, rows: slice) -> FileEntry:
-        body = weights.encode({"x": x[rows], "y": y[rows]})
-        world.stores.data.put(key, body)
-        return FileEntry(name="", key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
-
-    index = read_record(world.stores.data, run.index_key, DataIndex)
-    clients = tuple(one.model_copy(update={"sha256": put(one.key, TRAINING).sha256}) for one in index.clients)
-    changes = {"test": put(index.test.key, TEST), "validation": put(keys.validation_data("toy", "d1"), VALIDATION)}
-    world.stores.indexes[run.index_key] = index.model_copy(update={"clients": clients, **changes})
+from tests.helpers.fakes.echoes import detections
+from tests.helpers.rounds.federation import RUN, Federation, put_data
+from tests.helpers.rounds.models import TEST, VALIDATION, as_detector
 
 
 def ended(world: Federation, **given) -> tuple[RunQuality | None, Manifest]:

@@ -9,8 +9,8 @@ from edgetrain import keys
 from edgetrain.contracts import Receipt, Refusal, SealRoundRequest
 from edgetrain.errors import QuorumNotReached
 from edgetrain.rounds.seal_round import seal_round
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.rounds.federation import RUN, Federation
 
 
 def test_what_is_sealed_is_in_the_cohorts_order(started: Federation) -> None:

@@ -6,7 +6,7 @@ from datetime import datetime
 import pytest
 
 from edgetrain import keys
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.rounds.federation import RUN, Federation
 
 
 def test_the_cohort_is_written_once(federation: Federation) -> None:

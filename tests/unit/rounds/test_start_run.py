@@ -21,8 +21,8 @@ from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.start_run import start_run
 from edgetrain.stores.base import read_record
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import ARN, RUN, Federation, put_data, put_program
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import ARN, RUN, Federation, put_data, put_program
 
 
 @pytest.mark.parametrize(

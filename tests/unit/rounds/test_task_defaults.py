@@ -14,8 +14,8 @@ from edgetrain.federated import weights
 from edgetrain.reporting.reproduce import federate_command
 from edgetrain.rounds.participants.site_rounds import terms_for
 from edgetrain.runtime.optimizers import Adam
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import RUN, put_program
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN, put_program
 
 SHARING = ClientSettings(optimizer="adam", shared_moments=True)
 OWN = SPEC.model_copy(update={"client": SHARING, "run_defaults": RunDefaults(rounds=60, momentum=0.5)})

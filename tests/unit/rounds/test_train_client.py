@@ -10,9 +10,9 @@ from edgetrain.errors import TransientError, UpdateLate
 from edgetrain.federated import headers, weights
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.stores import MemorySessions, MemoryStore
-from tests.unit.rounds.conftest import RUN, Federation
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.stores import MemorySessions, MemoryStore
+from tests.helpers.rounds.federation import RUN, Federation
 
 
 def test_every_client_gets_a_receipt_for_its_stored_update(started: Federation) -> None:

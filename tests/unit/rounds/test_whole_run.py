@@ -13,7 +13,7 @@ from edgetrain.history.reading import read_facts
 from edgetrain.reporting.costs import dollars_of_round
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.stores.base import read_record
-from tests.unit.rounds.conftest import ARN, RUN, Federation
+from tests.helpers.rounds.federation import ARN, RUN, Federation
 
 
 def test_a_run_ends_with_a_published_model(federation: Federation) -> None:

@@ -1,10 +1,10 @@
-"""Small programs that are exported once (tests/unit/tasks/networks.py)."""
+"""Small programs that are exported once (tests/helpers/models/networks.py)."""
 
 import numpy as np
 import pytest
 
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.tasks.networks import Exported, exported
+from tests.helpers.models.networks import Exported, exported
 
 
 @pytest.fixture(scope="session")

@@ -11,7 +11,7 @@ from hypothesis.extra.numpy import arrays
 from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.runtime.metrics.evaluation import cross_entropy, evaluate
 from edgetrain.tasks.registry import get_task
-from tests.unit.tasks.networks import exported
+from tests.helpers.models.networks import exported
 
 
 def test_the_cross_entropy_by_hand():

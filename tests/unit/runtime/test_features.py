@@ -9,8 +9,8 @@ from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.runtime.features import Features
 from edgetrain.runtime.interpreters import Interpreters
-from tests.unit.fakes.disks import full
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.fakes.disks import full
+from tests.helpers.fakes.programs import SPEC
 
 SHAPE, ROW_BYTES = (2, 3, 1), 24
 PICTURES = SPEC.model_copy(update={"x": TensorSpec(name="x", shape=SHAPE)})

@@ -13,8 +13,8 @@ from edgetrain.runtime.trainers.program import load_program
 from edgetrain.stores.folder import FolderStore
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.fakes.flower import app_file, node_folder
-from tests.unit.fakes.reading import MEAN, numbers_in
+from tests.helpers.fakes.flower import app_file, node_folder
+from tests.helpers.fakes.reading import MEAN, numbers_in
 
 PROJECT = "[tool.flwr.app.config]\nrate = 2\nlocal-epochs = 1\nmodel.depth = 5\n"
 OF_PROJECT = 'files = ["pyproject.toml"]\noptions = {"run_config": "pyproject.toml"}\n'

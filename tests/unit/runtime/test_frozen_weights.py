@@ -12,9 +12,9 @@ from edgetrain.errors import ProgramInvalid, TaskInvalid, TrainingFailed
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.support.delivery import Delivery
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
-from tests.unit.device.conftest import Client, X, Y
-from tests.unit.fakes.trainer_files import built_from
-from tests.unit.owner.test_trainer_files import Owner
+from tests.helpers.devices.machines import Client, X, Y
+from tests.helpers.fakes.trainer_files import built_from
+from tests.helpers.trainers.owner import Owner
 
 TUNED = """import numpy as np
 example_shape, labels = (3,), range(2)

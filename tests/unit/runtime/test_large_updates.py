@@ -8,7 +8,7 @@ import pytest
 import edgetrain
 from edgetrain.errors import EdgetrainError, UpdateOutOfBounds
 from edgetrain.federated.bounds import check_values
-from tests.unit.device.conftest import X, Y
+from tests.helpers.devices.machines import X, Y
 
 TRAINER = """import numpy as np
 example_shape, labels = (3,), range(2)

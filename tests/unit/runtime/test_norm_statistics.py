@@ -7,7 +7,7 @@ from keras import Input, Sequential, layers
 from edgetrain.errors import InvalidRunInput
 from edgetrain.runtime.norm_statistics import with_statistics_of
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.tasks.networks import BATCH, exported_of
+from tests.helpers.models.networks import BATCH, exported_of
 
 FIRST, SECOND = ("first/moving_mean", "first/moving_variance"), ("second/moving_mean", "second/moving_variance")
 

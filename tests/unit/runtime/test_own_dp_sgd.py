@@ -17,8 +17,8 @@ from edgetrain.runtime.trainers.dp_sgd import call_train
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.device.conftest import X, Y
-from tests.unit.fakes.dp_sgd import AS_ASKED, noisy_trainer
+from tests.helpers.devices.machines import X, Y
+from tests.helpers.fakes.dp_sgd import AS_ASKED, noisy_trainer
 
 STEP = ExamplePrivacy(clip_norm=1, noise_multiplier=2, sampling_rate=0.25)
 PRIVATE = ClientSettings(example_privacy=STEP, steps=8)

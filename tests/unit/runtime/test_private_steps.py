@@ -21,8 +21,8 @@ from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.updates import make_update
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.variables import program_weights
-from tests.unit.runtime.test_statistics_and_noise import dropped, normalised
-from tests.unit.tasks.networks import described, exported_of
+from tests.helpers.models.networks import described, exported_of
+from tests.helpers.models.training import dropped, normalised
 
 
 def private(clip_norm=1.0, noise=1.0, rate=1.0, **settings) -> ClientSettings:

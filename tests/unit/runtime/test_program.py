@@ -6,7 +6,7 @@ import pytest
 from edgetrain.contracts import TensorSpec
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.tasks.networks import BATCH, exported
+from tests.helpers.models.networks import BATCH, exported
 
 
 def weight(spec, position, **changes):

@@ -2,24 +2,13 @@
 
 import numpy as np
 import pytest
-from keras import Input, Sequential, layers
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.runtime.program import TrainingProgram
-from tests.unit.tasks.networks import BATCH, Exported, exported_of
+from tests.helpers.models.networks import BATCH, Exported, exported_of
+from tests.helpers.models.training import MOMENTUM, dropped, normalised
 
-MOMENTUM = 0.9
 MEAN, VARIANCE = "norm/moving_mean", "norm/moving_variance"
-
-
-def normalised():
-    return Sequential(
-        [Input((3,)), layers.BatchNormalization(momentum=MOMENTUM, name="norm"), layers.Dense(4, name="logits")]
-    )
-
-
-def dropped():
-    return Sequential([Input((3,)), layers.Dropout(0.25), layers.Dense(4, name="logits")])
 
 
 @pytest.fixture(scope="module")

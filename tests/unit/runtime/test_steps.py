@@ -9,8 +9,8 @@ from edgetrain.contracts import ClientSettings
 from edgetrain.runtime.optimizers import Adam
 from edgetrain.runtime.steps import add_proximal, batches, clip
 from edgetrain.tasks.compiler import variables
-from tests.unit.runtime.test_training import RATE, train
-from tests.unit.tasks.networks import BATCH, tensorflow_step
+from tests.helpers.models.networks import BATCH, tensorflow_step
+from tests.helpers.models.training import RATE, train
 
 CLOSE = {"rtol": 2e-4, "atol": 2e-6}
 

@@ -29,8 +29,8 @@ from edgetrain.runtime.metrics.tallies import (
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.kinds import LOSS_OF_KIND
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.echoes import Echo, detections
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.fakes.echoes import Echo, detections
+from tests.helpers.fakes.programs import SPEC
 
 OF_HISTOGRAMS = ("auc", "micro_auc", "pr_auc")
 ALL = (*CLASS_METRICS, *NUMBER_METRICS)

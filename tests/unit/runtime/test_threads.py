@@ -16,7 +16,7 @@ from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks.builtin.detection import answer_layer
 from edgetrain.tasks.builtin.photographs import PhotographDetection
 from edgetrain.tasks.compiler.building import build_program
-from tests.unit.fakes.cores import shares_short_calls
+from tests.helpers.fakes.cores import shares_short_calls
 
 PRIVATE = {"steps": 2, "example_privacy": ExamplePrivacy(clip_norm=1, noise_multiplier=1, sampling_rate=1)}
 

@@ -27,9 +27,9 @@ from edgetrain.stores.trainer_files import delivery_from, store_files
 from edgetrain.support.delivery import Delivery
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.device.conftest import X, Y
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.fakes.trainer_files import STEP, built_from, trainer_in
+from tests.helpers.devices.machines import X, Y
+from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.fakes.trainer_files import STEP, built_from, trainer_in
 
 DATA = {name: (np.tile(X, (3, 1)), np.tile(Y, 3)) for name in "ab"}
 

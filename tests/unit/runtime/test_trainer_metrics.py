@@ -20,15 +20,15 @@ from edgetrain.runtime.trainers import answers as answering
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.fakes.programs import SPEC
-from tests.unit.fakes.reading import IN_FOLDER
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.fakes.reading import IN_FOLDER
 
 HEAD = """import numpy as np
 from edgetrain.contracts import TensorSpec
 initial_weights = lambda: {"w": np.ones(1, np.float32)}
 """
 #: Its data are the batches that it answers with.
-READING = """from tests.unit.fakes.reading import IN_FOLDER
+READING = """from tests.helpers.fakes.reading import IN_FOLDER
 read = lambda folder: IN_FOLDER[folder]
 train = lambda weights, data: weights
 def predict(weights, data):

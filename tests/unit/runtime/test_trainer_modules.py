@@ -13,7 +13,7 @@ from edgetrain.datasets.train_test_split import StableHoldOut
 from edgetrain.errors import TrainingFailed
 from edgetrain.federated.weights import decode
 from edgetrain.runtime.own_data import Reader
-from tests.unit.fakes.reading import built_reader, numbers_in, reading_program
+from tests.helpers.fakes.reading import built_reader, numbers_in, reading_program
 
 COUNTING = """import counter
 calls = []

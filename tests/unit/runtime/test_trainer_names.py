@@ -9,7 +9,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.fakes.trainers import TRAINER, simulated
+from tests.helpers.fakes.trainers import TRAINER, simulated
 
 LOAD = "\ndef load():\n    return [np.load(name) for name in files]"
 OWN_FILES = "Clients get nothing of `files` (line 9)"

@@ -16,7 +16,7 @@ from edgetrain.stores.folder import FolderStore
 from edgetrain.support.archives import pack
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.device.conftest import Client, X, Y
+from tests.helpers.devices.machines import Client, X, Y
 
 HEAD = """import numpy as np
 example_shape, labels = (3,), range(2)

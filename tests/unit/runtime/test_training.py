@@ -6,17 +6,12 @@ import pytest
 from edgetrain.contracts import ClientSettings
 from edgetrain.errors import DataInvalid, TrainingFailed
 from edgetrain.tasks.compiler import variables
-from tests.unit.tasks.networks import BATCH, tensorflow_step
-
-RATE = 0.05
+from tests.helpers.models.networks import BATCH, tensorflow_step
+from tests.helpers.models.training import RATE, train
 
 
 def settings(batch_size=BATCH, epochs=1, learning_rate=RATE):
     return ClientSettings(epochs=epochs, batch_size=batch_size, learning_rate=learning_rate)
-
-
-def train(program, base, x, y, wanted, *, seed=1, deadline=None, **more):
-    return program.train(base, x, y, wanted, np.random.default_rng(seed), deadline=deadline, **more)
 
 
 def tensorflow_epoch(network, x, y, batch_size, seed=1):

@@ -7,28 +7,17 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import ClientSettings, ExamplePrivacy, TensorSpec
+from edgetrain.contracts import ClientSettings, ExamplePrivacy
 from edgetrain.detection.views import Views
 from edgetrain.federated.weights import decode
 from edgetrain.reporting import planning
 from edgetrain.runtime.features import Features
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.runtime.steps import examples_trained
-from edgetrain.tasks.builtin.detection import answer_layer
-from edgetrain.tasks.builtin.photographs import PhotographDetection
 from edgetrain.tasks.compiler.building import build_program
+from tests.helpers.models.viewed import Tiny, spied
 
 PRIVATE = {"steps": 3, "example_privacy": ExamplePrivacy(clip_norm=1, noise_multiplier=1, sampling_rate=1)}
-
-
-class Tiny(PhotographDetection):
-    name, labels, x = "tiny", ("spot",), TensorSpec(name="x", shape=(32, 32, 3))
-
-    def models(self):
-        from keras import Sequential, layers
-
-        stem = layers.Conv2D(4, 4, strides=4, trainable=False)
-        return {"tiny": lambda: Sequential([layers.Input(self.x.shape), layers.Rescaling(0.01), stem, answer_layer(1)])}
 
 
 @pytest.fixture(scope="module")
@@ -44,13 +33,6 @@ def trained(built, engine=None, seed=0, **settings):
     wanted = ClientSettings(**{"epochs": 4, "batch_size": 3, "learning_rate": 0.001, "views": True, **settings})
     base = decode(built.files[keys.WEIGHTS_FILE])
     return program.train(base, x, {"y": y}, wanted, np.random.default_rng(seed), deadline=None)
-
-
-def spied(monkeypatch, owner, name):
-    """Return the arguments of a method's calls from now on."""
-    calls, method = [], getattr(owner, name)
-    monkeypatch.setattr(owner, name, lambda *arguments: calls.append(arguments) or method(*arguments))
-    return calls
 
 
 @pytest.mark.parametrize(("settings", "views"), [({}, 20), ({"full_batch": True}, 5), (PRIVATE, 15)])

@@ -12,9 +12,9 @@ from edgetrain import limits
 from edgetrain.errors import InputInvalid, ModelNotFound, ServiceBusy
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.sdk.models.at_endpoint import predict_at_endpoint
-from tests.unit.fakes.api import FakeEndpoints, FakeVersions
-from tests.unit.fakes.pictures import jpeg, png
-from tests.unit.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
+from tests.helpers.fakes.api import FakeEndpoints, FakeVersions
+from tests.helpers.fakes.pictures import jpeg, png
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
 
 ROWS = [{"Heat": 81.5, "Line": "B", "Age": None}, {"Heat": -3, "Line": "new", "Age": 2}]
 

@@ -16,9 +16,9 @@ from edgetrain.sdk.data.sampled_tests import HeldOutSample
 from edgetrain.sdk.data.task_data import PIECE_BYTES, store_examples
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes import leaf
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.stores import MemoryStore
+from tests.helpers.fakes import leaf
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.stores import MemoryStore
 
 FEMNIST = get_task("femnist")
 POINTER = keys.dataset_pointer("femnist")

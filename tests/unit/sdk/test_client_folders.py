@@ -11,8 +11,8 @@ from edgetrain.errors import DataFileInvalid, TaskInvalid, UsageError
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.data.client_folders import client_folders
 from edgetrain.stores.folder import FolderStore
-from tests.unit.fakes.cores import has_cores
-from tests.unit.fakes.reading import MEAN, numbers_in
+from tests.helpers.fakes.cores import has_cores
+from tests.helpers.fakes.reading import MEAN, numbers_in
 
 #: The numbers in each client's files. The trainer divides them by 100, to keep its updates small.
 NUMBERS = {"Köln": range(40), "North Pole": range(100, 160), "south": range(300, 330)}

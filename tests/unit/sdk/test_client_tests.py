@@ -12,7 +12,7 @@ from edgetrain.sdk.data.client_tests import hold_out
 from edgetrain.sdk.data.task_data import Split, import_data
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.builtin.digits import Digits
-from tests.unit.fakes.federation import memory_federation
+from tests.helpers.fakes.federation import memory_federation
 
 SPLIT = Split(clients=5, alpha=0.5, seed=3)
 

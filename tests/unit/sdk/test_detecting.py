@@ -1,34 +1,12 @@
 """Convert the API's responses."""
 
-import json
-
-import numpy as np
 import pytest
 
-from edgetrain.detection.pictures import Picture
 from edgetrain.errors import ApiRefused, ApiUnavailable
-from edgetrain.sdk.detection.api_client import DetectionApi, Reply, _reason
+from edgetrain.sdk.detection.api_client import _reason
+from tests.helpers.fakes.detections import FakeApi
 
-PICTURE = Picture(np.zeros((30, 40, 3), np.uint8), "image/png")
 ROWS = [[1, 0.9, 0.1, 0.2, 0.3, 0.4], [7, 0.5, 0.0, 0.0, 1.0, 1.0]]
-
-
-class FakeApi:
-    """Returns prepared responses in order, and records requests."""
-
-    def __init__(self, *replies):
-        self.replies, self.asked = list(replies), []
-
-    def __call__(self, method, url, headers, body):
-        self.asked.append((method, url, dict(headers), body))
-        status, document, *more = self.replies.pop(0)
-        body = document if isinstance(document, bytes) else json.dumps(document).encode()
-        return Reply(status, more[0] if more else {}, body)
-
-    def detect(self, **settings):
-        return DetectionApi("https://api.example/api/", "token", self).detect(
-            b"file", PICTURE, task="objects", **settings
-        )
 
 
 def test_a_picture_and_its_labels():

@@ -19,8 +19,8 @@ from edgetrain.sdk.data.task_data import Split, import_data
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin.detection import Detection
 from edgetrain.tasks.files.starter import OwnTask
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.tables import table_source
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.tables import table_source
 
 LABELS = ("low", "middle", "high")
 

@@ -24,11 +24,11 @@ from edgetrain.stores.base import read_verified
 from edgetrain.stores.current_task import find_index, read_index, replace_index
 from edgetrain.stores.executions import Execution
 from edgetrain.tasks.registry import get_task
-from tests.unit.central.conftest import ARN, PLATFORM, MemoryFeedback
-from tests.unit.fakes.coco import jpeg
-from tests.unit.fakes.federation import PlayedRun, memory_federation
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.sdk.test_photographs import Photographs
+from tests.helpers.central import ARN, PLATFORM, MemoryFeedback
+from tests.helpers.fakes.coco import jpeg
+from tests.helpers.fakes.federation import PlayedRun, memory_federation
+from tests.helpers.fakes.photographs import Photographs
+from tests.helpers.fakes.stores import MemoryStore
 
 DIGITS, DETECTION = get_task("digits"), get_task("detection")
 #: All pixels of a client have its value.

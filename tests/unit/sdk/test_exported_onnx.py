@@ -33,7 +33,7 @@ from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
 from edgetrain.stores.fleet.rollouts import Rollouts
 from edgetrain.tables import Columns, Number
-from tests.unit.fakes.trainers import ONNX_EXPORT, TRAINER, X, session_of, simulated, write_graph
+from tests.helpers.fakes.trainers import ONNX_EXPORT, TRAINER, X, session_of, simulated, write_graph
 from training_jobs.serve.pool import load_pool
 from training_jobs.serve.versions import Registry
 

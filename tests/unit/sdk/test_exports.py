@@ -9,7 +9,7 @@ from safetensors.numpy import load_file
 from edgetrain.errors import TaskInvalid
 from edgetrain.runtime.trainers.definitions import model_change
 from edgetrain.sdk.models.public import Models
-from tests.unit.fakes.trainers import TRAINER, session_of, simulated
+from tests.helpers.fakes.trainers import TRAINER, session_of, simulated
 
 EXPORT = """def export(weights, folder):
     (folder / "deep").mkdir()

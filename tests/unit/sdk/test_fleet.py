@@ -9,7 +9,7 @@ from edgetrain.errors import DataInvalid, DeviceNotFound, ModelNotFound, UsageEr
 from edgetrain.sdk.fleet import devices as fleet
 from edgetrain.stores.fleet.enrolling import enrol
 from edgetrain.support.p256 import is_signed
-from tests.unit.fakes.devices import API, Deployment
+from tests.helpers.fakes.devices import API, Deployment
 
 
 @pytest.fixture

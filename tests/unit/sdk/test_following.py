@@ -5,7 +5,7 @@ import pytest
 from edgetrain.errors import QuorumNotReached, RunNotFound, TransientError
 from edgetrain.sdk.runs.following import PATIENCE_SECONDS, RunProgress, RunWatcher, follow_rounds, follow_run
 from edgetrain.stores.starting import StartedRun
-from tests.unit.fakes.federation import PlayedRun, memory_federation
+from tests.helpers.fakes.federation import PlayedRun, memory_federation
 
 
 @pytest.fixture

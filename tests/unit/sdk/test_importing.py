@@ -15,9 +15,9 @@ from edgetrain.sdk.data.task_data import Split
 from edgetrain.sdk.documents import ImportDocument
 from edgetrain.stores.current_task import read_index, read_program
 from edgetrain.tasks.base import Task
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.tables import table_source
-from tests.unit.fakes.tasks import LABELS, REFUSED, edited, replace_builds, write_tables
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.tables import table_source
+from tests.helpers.fakes.tasks import LABELS, REFUSED, edited, replace_builds, write_tables
 
 AFTER = (*LABELS, "huge")
 

@@ -32,11 +32,11 @@ from edgetrain.sdk.simulation.clients import SharedStores
 from edgetrain.sdk.simulation.simulate import federation_of
 from edgetrain.stores.base import read_record
 from edgetrain.stores.run_history import read_run_record
-from tests.unit.api.conftest import Api
-from tests.unit.api.console import Console
-from tests.unit.fakes.api import FakeVersions
-from tests.unit.fakes.federation import MemoryExecutions
-from tests.unit.fakes.stores import memory_stores
+from tests.helpers.api.console import Console
+from tests.helpers.api.gateway import Api
+from tests.helpers.fakes.api import FakeVersions
+from tests.helpers.fakes.federation import MemoryExecutions
+from tests.helpers.fakes.stores import memory_stores
 
 pytestmark = pytest.mark.slow
 CLIENTS, INCOME, ROWS, WORD = 30, 5_000_000, 437, "astronaut"

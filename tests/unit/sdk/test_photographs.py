@@ -8,8 +8,7 @@ import pytest
 from edgetrain import keys, limits
 from edgetrain.central.start_training import start_training
 from edgetrain.contracts import Manifest, StartTrainingRequest
-from edgetrain.datasets.boxes.checks import Box
-from edgetrain.datasets.boxes.pictures import AnnotatedPicture, PictureCollection, PictureSource
+from edgetrain.datasets.boxes.pictures import PictureSource
 from edgetrain.datasets.synthetic.scenes import GeneratedScenes
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, InvalidRunInput
@@ -19,36 +18,13 @@ from edgetrain.sdk.data.importing import import_task, note_model
 from edgetrain.sdk.tasks.building import build_task
 from edgetrain.stores.current_task import read_index, read_program
 from edgetrain.tasks.registry import get_task
-from tests.unit.central.conftest import ARN, PLATFORM, MemoryFeedback
-from tests.unit.fakes.coco import jpeg
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.tasks import replace_builds
+from tests.helpers.central import ARN, PLATFORM, MemoryFeedback
+from tests.helpers.fakes.coco import jpeg
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.photographs import Photographs
+from tests.helpers.fakes.tasks import replace_builds
 
 TASK = get_task("detection")
-
-
-class Photographs(PictureCollection):
-    """Clients with `each` training images and a test image. Their first image has `most_objects` boxes."""
-
-    kind, labels = "coco", ("cell",)
-
-    def __init__(self, clients=10, each=2, most_objects=1, *, has_validation=False):
-        self._clients, self._each, self.most_objects, self.has_validation = clients, each, most_objects, has_validation
-
-    def description(self):
-        return {"kind": self.kind, **vars(self)}
-
-    def clients(self):
-        return [f"c{number:02d}" for number in range(self._clients)]
-
-    def __iter__(self):
-        body = jpeg(40, 30)
-        for place, client in enumerate(self.clients()):
-            for number in range(self._each + 1):
-                id_ = 100 * place + number
-                boxes = [Box(100 * id_ + i, 0, i, 2, 5, 5) for i in range(1 if number else self.most_objects)]
-                is_test, validation = number == self._each, self.has_validation and number == 1
-                yield AnnotatedPicture(id_, f"{id_}.jpg", client, is_test, 40, 30, boxes, "", lambda: body, validation)
 
 
 @pytest.fixture

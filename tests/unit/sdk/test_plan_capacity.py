@@ -15,9 +15,9 @@ from edgetrain.reporting import planning
 from edgetrain.sdk.runs.planning import plan
 from edgetrain.stores.current_task import read_index
 from edgetrain.stores.quotas import concurrency_quota
-from tests.unit.api.console import Console
-from tests.unit.rounds.conftest import Federation, put_data, put_program
-from tests.unit.sdk.test_planning import deployed
+from tests.helpers.api.console import Console
+from tests.helpers.rounds.federation import Federation, put_data, put_program
+from tests.helpers.rounds.planning import deployed
 
 Planner = Callable[..., PlanDocument]
 

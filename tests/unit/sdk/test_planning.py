@@ -17,16 +17,9 @@ from edgetrain.sdk.runs.planning import plan
 from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
-from tests.unit.fakes.federation import OUTPUTS, MemoryExecutions, memory_federation
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
-
-
-class Ticking(Federation):
-    """A clock that advances by 0.1 s with every call."""
-
-    def clock(self) -> float:
-        self.now += 0.1
-        return self.now
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.rounds.federation import RUN, put_data, put_program
+from tests.helpers.rounds.planning import Ticking, deployed, play
 
 
 @pytest.fixture
@@ -35,27 +28,6 @@ def world() -> Ticking:
     put_data(made.stores, clients=10)
     put_program(made.stores)
     return made
-
-
-def deployed(world: Federation) -> Deployed:
-    stores = world.stores
-    return Deployed(
-        OUTPUTS,
-        stores.data,
-        stores.runs,
-        stores.models,
-        stores.state_table,
-        stores.tickets,
-        MemoryExecutions(),
-        is_local=True,
-        concurrency_quota=lambda: 1_000,
-    )
-
-
-def play(world: Federation, rounds: int, clients: int) -> None:
-    world.start(rounds=rounds, clients_per_round=clients)
-    for number in range(1, rounds + 1):
-        world.play(number)
 
 
 def test_a_run_matches_its_plan(world: Ticking) -> None:

@@ -9,7 +9,7 @@ from edgetrain.sdk.models.pretrained import import_detr, import_pretrained
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.detr import description as detr
-from tests.unit.fakes.federation import memory_federation, play
+from tests.helpers.fakes.federation import memory_federation, play
 
 FILES = {keys.MODEL_FILE: b"model", keys.DETECTOR_FILE: b"{}", keys.LICENSE_FILE: b"licence"}
 MANIFEST = keys.model_file("objects", 1, keys.MANIFEST_FILE)

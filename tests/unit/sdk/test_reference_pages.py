@@ -23,7 +23,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.sdk import schemas
 from edgetrain.sdk.runs import records as runs
-from tests.unit.fakes.federation import memory_federation, play
+from tests.helpers.fakes.federation import memory_federation, play
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
 NUMBER = r"[\d,]+(?:\.\d+)?"
@@ -46,7 +46,7 @@ def table_rows(page: str) -> dict[str, list[str]]:
 @pytest.mark.parametrize(("name", "schema"), schemas.schemas().items(), ids=schemas.schemas())
 def test_schema_files_are_current(name, schema):
     expected = schemas.text_of(schema)
-    assert (REFERENCE / name).read_text() == expected, "run: python -m edgetrain.sdk.schemas docs/reference"
+    assert (REFERENCE / name).read_text() == expected, "run: make generate"
 
 
 def test_there_is_no_other_schema_file_and_the_page_lists_all():

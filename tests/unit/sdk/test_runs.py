@@ -6,7 +6,7 @@ from edgetrain import errors, keys
 from edgetrain.contracts import ClosedRound, UpdateEntry
 from edgetrain.sdk.runs import records as runs
 from edgetrain.stores.base import write_record
-from tests.unit.fakes.federation import DIGEST, PlayedRun, memory_federation, play
+from tests.helpers.fakes.federation import DIGEST, PlayedRun, memory_federation, play
 
 
 @pytest.fixture

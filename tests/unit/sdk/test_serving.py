@@ -10,8 +10,8 @@ from edgetrain.errors import ModelNotFound, PromotionFailed, TransientError
 from edgetrain.sdk.cloud.outputs import endpoints_of
 from edgetrain.sdk.models.promoting import Promoted, promote
 from edgetrain.stores.central.promotions import Promotions
-from tests.unit.fakes.sagemaker import Bucket, SageMaker, failure
-from tests.unit.fakes.stores import MemoryStore
+from tests.helpers.fakes.sagemaker import Bucket, SageMaker, failure
+from tests.helpers.fakes.stores import MemoryStore
 
 POINTER = "models/objects/served.json"
 

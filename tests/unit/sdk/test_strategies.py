@@ -5,7 +5,7 @@ import pytest
 from edgetrain.errors import StrategyInvalid
 from edgetrain.sdk.runs.strategies import upload_strategy
 from edgetrain.stores.folder import FolderStore
-from tests.unit.federated.test_own_strategies import MOMENTUM, WITHOUT_RATE
+from tests.helpers.own_strategies import MOMENTUM, WITHOUT_RATE
 
 
 @pytest.fixture

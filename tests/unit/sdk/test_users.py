@@ -13,7 +13,7 @@ from edgetrain.sdk.users import accounts as users
 from edgetrain.sdk.users import tokens
 from edgetrain.sdk.users.sign_in import connect_sign_in
 from localcloud.cognito.keys import public_keys
-from tests.unit.fakes.sign_in import ISSUER, WEB, WEB_CLIENT, FakeGateway, UserPoolCloud
+from tests.helpers.fakes.sign_in import ISSUER, WEB, WEB_CLIENT, FakeGateway, UserPoolCloud
 
 PASSWORD = "Correct-horse-1"
 

@@ -12,9 +12,9 @@ from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.sites.homes import STATE_FOLDER
 from edgetrain.sdk.sites.owner import Site, open_site
 from edgetrain.stores.folder import DurableFolder
-from tests.unit.fakes.programs import SPEC
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import Operator, examples_of
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import Operator, examples_of
 
 NAMED, FIRST, SECOND = "0" * 64, "a" * 64, "b" * 64
 

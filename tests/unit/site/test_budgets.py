@@ -18,9 +18,9 @@ from edgetrain.history.rounds import RunHistory
 from edgetrain.runtime.metrics import noisy_tallies, tallies
 from edgetrain.stores.base import read_record
 from edgetrain.stores.run_history import read_run_record
-from tests.unit.fakes.programs import SPEC, ToyProgram
-from tests.unit.rounds.conftest import RUN, put_program
-from tests.unit.site.conftest import Operator, PlayedSite, examples_of
+from tests.helpers.fakes.programs import SPEC, ToyProgram
+from tests.helpers.rounds.federation import RUN, put_program
+from tests.helpers.sites.operator import Operator, PlayedSite, examples_of
 
 WEIGHTS = {"kernel": np.float32([[0, 1]] * 3), "bias": np.zeros(2, np.float32)}
 

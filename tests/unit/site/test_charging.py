@@ -8,12 +8,10 @@ from edgetrain.errors import ApiUnavailable
 from edgetrain.owner import layout
 from edgetrain.sdk.sites.log import read_log
 from edgetrain.site.serving import work_once
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import Operator, PlayedSite
-from tests.unit.site.test_peers import pin_all
-
-STEPS = 8
-DP_SGD = {"example_privacy": {"noise_multiplier": 2, "sampling_rate": 0.25}, "client": {"steps": STEPS}}
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.budgets import DP_SGD, again, spent
+from tests.helpers.sites.operator import Operator, PlayedSite
+from tests.helpers.sites.peers import pin_all
 
 
 class Killed(BaseException):
@@ -34,19 +32,6 @@ def north(operator: Operator) -> PlayedSite:
 def opened(site: PlayedSite, **run) -> None:
     site.operator.begin(sites=["north"], **DP_SGD, **run)
     site.operator.open()
-
-
-def again(site: PlayedSite) -> str | None:
-    """Resume the run, and return the site's refusal."""
-    site.operator.hand_out(execution=f"resumed {len(site.records())}")
-    site.run()
-    return site.operator.outcome("north").result.refusal
-
-
-def spent(site: PlayedSite) -> tuple[int, int]:
-    """Return the pieces of work of the day, and the rounds that the budget has paid for."""
-    totals = site.records()[-1].spent
-    return totals.today.get("toy", 0), sum(steps for _, steps in totals.example_steps) // STEPS
 
 
 def test_an_update_that_is_too_long_counts_against_the_day_and_the_budget(north: PlayedSite, capsys):

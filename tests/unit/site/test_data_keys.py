@@ -22,9 +22,9 @@ from edgetrain.site.places import in_buckets
 from edgetrain.site.policy_file import policy_of
 from edgetrain.site.worker import Worker
 from edgetrain.stores.base import read_record
-from tests.unit.fakes.aws import fake_aws
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.site.test_owners_files import DATA, invitation
+from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.sites.servers import DATA, invitation
 
 OWNER = Connection(region="us-east-1", access_key="x", secret_key="x")
 KEY = "arn:aws:kms:us-east-1:111122223333:key/ward"

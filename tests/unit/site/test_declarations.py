@@ -6,7 +6,7 @@ import pytest
 
 from edgetrain.contracts import SiteDeclaration
 from edgetrain.device.http import Answer
-from tests.unit.site.conftest import Operator
+from tests.helpers.sites.operator import Operator
 
 ROUTE = "/device/site/declaration"
 

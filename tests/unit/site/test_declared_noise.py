@@ -16,12 +16,12 @@ from edgetrain.sdk.tasks.programs import upload_program
 from edgetrain.site.worker import Worker
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.files.loading import task_of_file
-from tests.unit.device.conftest import Client
-from tests.unit.device.test_device_policy import guarded
-from tests.unit.fakes.dp_sgd import AS_ASKED, noisy_trainer
-from tests.unit.owner.test_trainer_files import Owner
-from tests.unit.site.conftest import Operator, PlayedSite
-from tests.unit.site.test_charging import DP_SGD, STEPS, again, spent
+from tests.helpers.devices.machines import Client
+from tests.helpers.devices.policies import guarded
+from tests.helpers.fakes.dp_sgd import AS_ASKED, noisy_trainer
+from tests.helpers.sites.budgets import DP_SGD, STEPS, again, spent
+from tests.helpers.sites.operator import Operator, PlayedSite
+from tests.helpers.trainers.owner import Owner
 
 STEP = ExamplePrivacy(clip_norm=1, noise_multiplier=2, sampling_rate=0.25)
 

@@ -21,9 +21,9 @@ from edgetrain.owner.data import read_examples
 from edgetrain.site.describing import columns_of, tally_of
 from edgetrain.site.groups import groups_of_numbers, groups_of_words
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.box_sets import write_files
-from tests.unit.fakes.site_data import real, spec_of
-from tests.unit.fakes.tables import tables_in
+from tests.helpers.fakes.box_sets import write_files
+from tests.helpers.fakes.site_data import real, spec_of
+from tests.helpers.fakes.tables import tables_in
 
 USUAL = SiteData()
 

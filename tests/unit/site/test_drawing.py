@@ -17,9 +17,9 @@ from edgetrain.owner.drawing import drawn_for
 from edgetrain.owner.handing_over import read_order
 from edgetrain.runtime.steps import EvenBatches, batches, examples_trained, steps_of
 from edgetrain.sdk.sites.log import read_log
-from tests.unit.fakes.programs import SPEC, ToyProgram
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import Operator, PlayedSite, examples_of
+from tests.helpers.fakes.programs import SPEC, ToyProgram
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import Operator, PlayedSite, examples_of
 
 DP_SGD = {"example_privacy": {"noise_multiplier": 2, "sampling_rate": 0.25}, "client": {"steps": 8}}
 

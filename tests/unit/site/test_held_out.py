@@ -9,8 +9,8 @@ from PIL import Image
 from edgetrain.contracts import SiteData, TensorSpec
 from edgetrain.owner.data import read_examples
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.site_data import spec_of
-from tests.unit.fakes.tasks import LABELS, edited
+from tests.helpers.fakes.site_data import spec_of
+from tests.helpers.fakes.tasks import LABELS, edited
 
 PETS = ("cat", "dog")
 

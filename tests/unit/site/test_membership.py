@@ -21,11 +21,11 @@ from edgetrain.site.wake import Waking
 from edgetrain.stores.fleet.enrolling import add_code
 from edgetrain.stores.folder import FolderStore
 from edgetrain.support.p256 import new_key
-from tests.unit.fakes.devices import API
-from tests.unit.fakes.federation import MemoryExecutions
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import Operator
+from tests.helpers.fakes.devices import API
+from tests.helpers.fakes.federation import MemoryExecutions
+from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import Operator
 
 ACCOUNT, OTHER = "111122223333", "999999999999"
 PAUSED = AuditRecord(event="paused", policy="0" * 64)

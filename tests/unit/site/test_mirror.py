@@ -10,7 +10,7 @@ from edgetrain.errors import DataFileInvalid, TransientError
 from edgetrain.site.mirror import RECORD, mirror
 from edgetrain.stores.folder import FolderStore
 from edgetrain.text.folders import files_below
-from tests.unit.fakes.stores import MemoryStore
+from tests.helpers.fakes.stores import MemoryStore
 
 
 @dataclass

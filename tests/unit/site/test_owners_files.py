@@ -2,62 +2,27 @@
 
 import json
 import math
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 
 import numpy as np
 import pytest
-from botocore.exceptions import NoCredentialsError
 from typer.testing import CliRunner
 
 from edgetrain import get_task, new_site, open_site
 from edgetrain.cli import site_budget
 from edgetrain.cli.app import app
 from edgetrain.cli.display.site_log import show_check
-from edgetrain.contracts import Invitation, InvitedTask, SiteData, SitePolicy, TaskPolicy
+from edgetrain.contracts import InvitedTask, SiteData, SitePolicy, TaskPolicy
 from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.owner.data import read_examples
-from edgetrain.sdk.sites.in_account import InAccount
 from edgetrain.site.policy_file import read_policy
 from edgetrain.tasks.compiler.building import load_or_build
-from tests.unit.fakes.programs import SPEC
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.sites.servers import DATA, KEEPER, here, invitation, server
 
-KEEPER = "A" * 87 + "="
-DATA = "s3://ward-data/toy/"
-
-
-def invitation(**changes) -> Invitation:
-    given = {
-        "name": "north",
-        "account": "011122223333",
-        "operator": "123456789012",
-        "api": "https://api.example/api",
-        "code": "secret",
-        "expires_at": datetime.now(UTC) + timedelta(days=1),
-        "tasks": {"toy": InvitedTask(program="a" * 64, spec=SPEC)},
-        "mask_keeper": KEEPER,
-    }
-    return Invitation(**given | changes)
-
-
-@pytest.fixture(autouse=True)
-def here(tmp_path, monkeypatch):
-    """These owners have no credentials; test_data_keys.py has one who does."""
-
-    def without_credentials(_):
-        raise NoCredentialsError
-
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(InAccount, "connection", property(without_credentials))
-
-
-def server(examples: int = 100, width: int = 3):
-    Path("my data").mkdir(exist_ok=True)
-    np.savez(
-        "my data/all.npz", x=np.arange(examples * width, dtype=np.float32).reshape(-1, width), y=np.arange(examples) % 2
-    )
-    return new_site(invitation(account=None), "my data", "owner/site.toml", progress=False)
+__all__ = ["here"]  # fixtures
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])

@@ -12,7 +12,7 @@ from edgetrain import keys, limits
 from edgetrain.api.fleet import members
 from edgetrain.api.runs.messages import RunEntry
 from edgetrain.api.runs.watched_rounds import WatchedRounds
-from edgetrain.contracts import ReportedRound, SiteStep, TallyQuestion
+from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.errors import InvalidRunInput, MasksDiffer, QuorumNotReached, SiteInvalid, SitesFailed
 from edgetrain.federated import weights
 from edgetrain.federated.masking.checks import MASKED
@@ -22,27 +22,12 @@ from edgetrain.owner import layout
 from edgetrain.reporting.page import report
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.sites.asking import Questions
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import SITES, Operator, PlayedSite
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import SITES, Operator, PlayedSite
+from tests.helpers.sites.peers import key_of, pin, pin_all
 
 DP_SGD = {"example_privacy": {"noise_multiplier": 2, "sampling_rate": 0.5}, "client": {"steps": 8}}
 AGES = TallyQuestion.model_validate({"columns": [{"name": "age", "edges": [50]}]})
-
-
-def key_of(site: PlayedSite, step: str = "key") -> str:
-    return site.courier.serve(SiteStep(step=step, policy=site.policy)).key
-
-
-def pin(site: PlayedSite, peers: dict[str, str], *, declares: bool = True) -> None:
-    site.allow({"peers": peers})
-    if declares:
-        site.join("")
-
-
-def pin_all(operator: Operator, *names: str) -> None:
-    public = {name: key_of(operator.sites[name]) for name in names or SITES}
-    for name in public:
-        pin(operator.sites[name], {other: key for other, key in public.items() if other != name})
 
 
 @pytest.fixture

@@ -12,8 +12,8 @@ from edgetrain.site.describing import columns_of
 from edgetrain.site.places import in_folders
 from edgetrain.tables.persons import person_id, persons_of
 from edgetrain.text.remarks import Remarks
-from tests.unit.fakes.site_data import spec_of
-from tests.unit.fakes.tasks import LABELS, edited
+from tests.helpers.fakes.site_data import spec_of
+from tests.helpers.fakes.tasks import LABELS, edited
 
 SPEC, BY_PERSON = spec_of(edited()), SiteData(person_column="patient")
 

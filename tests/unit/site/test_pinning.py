@@ -15,7 +15,7 @@ from edgetrain.federated.masking.peers import mask_against, seeds_for
 from edgetrain.sdk.sites import serving
 from edgetrain.site.policy_file import read_policy
 from edgetrain.support.x25519 import PRIME, public_text
-from tests.unit.site.test_owners_files import here, server  # noqa: F401
+from tests.helpers.sites.servers import here, server  # noqa: F401
 
 FILE = Path("owner/site.toml")
 PRIVATE = [X25519PrivateKey.from_private_bytes(bytes([number]) * 32) for number in range(1, 9)]

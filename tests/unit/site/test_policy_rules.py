@@ -12,8 +12,8 @@ from edgetrain.owner import layout
 from edgetrain.owner.handing_over import find_output, read_order
 from edgetrain.sdk.sites.log import read_log
 from edgetrain.support.p256 import new_key
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import Operator
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import Operator
 
 ANOTHER_KEEPER = Keeper(new_key(), MemoryAnswers()).terms().key
 MASKED = {"secure_aggregation": True}

@@ -10,9 +10,9 @@ from edgetrain.contracts import SiteStep
 from edgetrain.errors import QuorumNotReached, SiteInvalid
 from edgetrain.stores.fleet.removals import revoke_site
 from edgetrain.stores.fleet.suspensions import suspend_site
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import SITES, Operator
-from tests.unit.site.test_peers import pin_all
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import SITES, Operator
+from tests.helpers.sites.peers import pin_all
 
 
 def remove(operator: Operator, name: str) -> None:

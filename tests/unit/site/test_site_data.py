@@ -19,10 +19,10 @@ from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.tasks.proposals import task_for
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes import box_sets
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.site_data import real, spec_of
-from tests.unit.fakes.tasks import LABELS, edited
+from tests.helpers.fakes import box_sets
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.site_data import real, spec_of
+from tests.helpers.fakes.tasks import LABELS, edited
 
 ROWS = edited()
 as_imported = partial(SiteData, test_by="position")

@@ -6,7 +6,6 @@ import logging
 
 import numpy as np
 import pytest
-from sklearn.metrics import accuracy_score, log_loss
 
 from edgetrain import keys, limits
 from edgetrain.contracts import PublishModelRequest, ReportedRound, RunInput, SiteNotes, SiteOutcome
@@ -23,9 +22,9 @@ from edgetrain.sdk.runs.inputs import compose
 from edgetrain.sdk.sites.log import read_log
 from edgetrain.stores.fleet.site_work import changed
 from edgetrain.stores.run_history import read_run_record
-from tests.unit.fakes.programs import SPEC, ToyProgram
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import SITES, Operator, examples_of
+from tests.helpers.fakes.programs import SPEC, ToyProgram
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import SITES, Operator, examples_of, scores
 
 MASKED = pytest.mark.parametrize("masks", [False, True], ids=["plain", "masked"])
 
@@ -39,11 +38,6 @@ def held(operator: Operator):
 
 def trained(base, examples):
     return ToyProgram().train(base, examples.x, examples.y, SPEC.client, None, deadline=0, clock=float).weights
-
-
-def scores(model, x, y):
-    chances = ToyProgram._softmax(x @ model["kernel"] + model["bias"])
-    return {"accuracy": accuracy_score(y, chances.argmax(1)), "loss": log_loss(y, chances)}
 
 
 @MASKED

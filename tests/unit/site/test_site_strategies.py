@@ -16,10 +16,9 @@ from edgetrain.owner.data import read_examples
 from edgetrain.owner.rules import check_code
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.run_history import read_run_record
-from tests.unit.fakes.programs import SPEC, ToyProgram
-from tests.unit.rounds.conftest import RUN
-from tests.unit.site.conftest import Operator
-from tests.unit.site.test_site_rounds import scores
+from tests.helpers.fakes.programs import SPEC, ToyProgram
+from tests.helpers.rounds.federation import RUN
+from tests.helpers.sites.operator import Operator, scores
 
 
 def newest_state(operator: Operator, site: str):

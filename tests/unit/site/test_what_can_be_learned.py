@@ -12,9 +12,9 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.federated import weights
 from edgetrain.runtime.programs import load_built
 from edgetrain.tasks.compiler.building import load_or_build
-from tests.unit.rounds.conftest import RUN, put_program
-from tests.unit.site.conftest import SITES, Operator, examples_of
-from tests.unit.site.test_peers import pin_all
+from tests.helpers.rounds.federation import RUN, put_program
+from tests.helpers.sites.operator import SITES, Operator, examples_of
+from tests.helpers.sites.peers import pin_all
 
 POLICIES = ("plain", "keeper", "peers", "noise")
 TASK = """from edgetrain import TensorSpec

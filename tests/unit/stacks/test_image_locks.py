@@ -10,9 +10,9 @@ import pytest
 from packaging.utils import canonicalize_name
 
 from edgetrain.deployment.packaging.contexts import SERVING_CONTEXT
-from tests.unit.stacks.test_locks import locked
+from tests.helpers.locks import locked
+from tests.helpers.project import ROOT
 
-ROOT = Path(__file__).parents[3]
 OURS = {"edgetrain", "training_jobs"}
 DISTRIBUTIONS = packages_distributions()
 #: The trainer's modules. The rest of `training_jobs` starts it or serves models.

@@ -12,34 +12,14 @@ from packaging.utils import canonicalize_name, parse_wheel_filename
 
 from edgetrain.deployment.targets import ARCHITECTURES, AWS_GLIBC, AWS_PYTHON, MACHINES
 from edgetrain.support.installation import OF_TASKS, OF_THE_CLOUD
+from tests.helpers.locks import locked
+from tests.helpers.project import ROOT
 
-ROOT = Path(__file__).parents[3]
 LOCKS = sorted((ROOT / "requirements").glob("*.lock"))
 LAYER_LOCKS = [lock for lock in LOCKS if lock.name.startswith("layer-")]
-ENTRY = re.compile(r"^(?P<requirement>[^\s#-][^\\]*?)\s*\\?$")
-HASH = re.compile(r"--hash=sha256:([0-9a-f]{64})")
 WHEELS: dict[str, dict[str, str]] = json.loads((ROOT / "requirements" / "layer-wheels.json").read_text())
 PROJECT: dict[str, Any] = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 EXTRAS: dict[str, list[str]] = PROJECT["optional-dependencies"]
-
-
-def locked(lock: Path) -> dict[str, tuple[list[str], set[str]]]:
-    """Return the versions of each package (one for each Python that needs another) and all hashes."""
-    packages: dict[str, tuple[list[str], set[str]]] = {}
-    current: tuple[list[str], set[str]] | None = None
-    for line in lock.read_text().splitlines():
-        if entry := ENTRY.match(line):
-            requirement = Requirement(entry["requirement"])
-            (exact,) = requirement.specifier
-            assert exact.operator == "==", line
-            current = packages.setdefault(canonicalize_name(requirement.name), ([], set()))
-            current[0].append(exact.version)
-        else:
-            found = HASH.search(line)
-            assert found, f"{lock.name}: neither a package nor a hash: {line}"
-            assert current is not None
-            current[1].add(found.group(1))
-    return packages
 
 
 def names(requirements: list[str]) -> set[str]:

@@ -18,7 +18,7 @@ from edgetrain.deployment.packaging.wheels import LayerBuildFailed, pip_install,
 from edgetrain.deployment.targets import Target, aws_target, host_target
 from edgetrain.support.architectures import Architecture
 from stacks.project import PROJECT
-from tests.slow import slow_except
+from tests.helpers.slow import slow_except
 
 AWS = aws_target("x86_64")
 InstallCommand = Callable[[Path, Target, Path], list[str]]

@@ -9,7 +9,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated.headers import MemorySource
 from edgetrain.stores import base
 from edgetrain.stores.base import read_record, sha256_of, write_record
-from tests.unit.fakes.stores import MemoryStore
+from tests.helpers.fakes.stores import MemoryStore
 
 
 def test_the_first_record_stands() -> None:

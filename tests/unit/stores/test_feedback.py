@@ -7,8 +7,8 @@ from botocore.stub import Stubber
 
 from edgetrain.errors import DataInvalid, FeedbackNotFound, FeedbackReviewed, ObjectNotFound, TransientError
 from edgetrain.stores.central.feedback import READS, FeedbackStore
-from tests.unit.fakes.feedback import PICTURE, FakeDataBucket, FakeFeedback, FakeTable
-from tests.unit.fakes.feedback import waiting_feedback as feedback
+from tests.helpers.fakes.feedback import PICTURE, FakeDataBucket, FakeFeedback, FakeTable
+from tests.helpers.fakes.feedback import waiting_feedback as feedback
 
 BOX = (1, 0.1, 0.2, 0.5, 0.75)
 OTHER = (0, 0.0, 0.0, 1.0, 1.0)

@@ -9,7 +9,7 @@ from edgetrain.contracts import DeviceRow
 from edgetrain.errors import TransientError
 from edgetrain.stores.fleet.devices import DynamoDevices
 from edgetrain.stores.rows import CHANGES, TableRows
-from tests.unit.fakes.devices import MemoryTable
+from tests.helpers.fakes.devices import MemoryTable
 
 ROW = DeviceRow(device="d", name="porch", public_key="k", enrolled_at="now")
 

@@ -14,7 +14,7 @@ from edgetrain.lambda_entry.lambda_runtime import PROMPT
 from edgetrain.stores.base import StoredObject, Written
 from edgetrain.stores.s3 import S3ObjectStore
 from edgetrain.support.pieces import Pieces
-from tests.unit.stores.requests import HERE, in_base64, put_request, sha, stream
+from tests.helpers.s3_requests import HERE, in_base64, put_request, sha, stream
 
 # --- reading -------------------------------------------------------------------------------------------------
 

@@ -8,7 +8,7 @@ from botocore.stub import Stubber
 from edgetrain.errors import DataInvalid, TransientError
 from edgetrain.stores.base import StoredObject, Written
 from edgetrain.stores.s3 import S3ObjectStore, S3Writer
-from tests.unit.stores.requests import HERE, in_base64, put_request, sha, stream
+from tests.helpers.s3_requests import HERE, in_base64, put_request, sha, stream
 
 
 @pytest.fixture

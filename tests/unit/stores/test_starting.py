@@ -10,7 +10,7 @@ from edgetrain.checks.inputs import parse_input
 from edgetrain.errors import InvalidRunInput, RunInputDiffers, RunNotFound
 from edgetrain.stores import starting
 from edgetrain.stores.starting import resume_run, start_or_resume
-from tests.unit.fakes.federation import ARN, PlayedRun, memory_federation, play
+from tests.helpers.fakes.federation import ARN, PlayedRun, memory_federation, play
 
 NOON = datetime(2026, 3, 4, 12, 0, 0, tzinfo=UTC)
 MINE = {"task": "digits", "run_id": "mine"}

@@ -22,7 +22,7 @@ from edgetrain.tasks.compiler.preparing import prepared
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.keras_files import save_keras
 from edgetrain.tasks.onnx_files import save_onnx
-from tests.unit.fakes.tasks import edited
+from tests.helpers.fakes.tasks import edited
 
 RNG = np.random.default_rng(0)
 #: A batch of 32 is split, and the next one is short.

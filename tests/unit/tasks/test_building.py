@@ -27,7 +27,7 @@ from edgetrain.tasks.compiler.reference import Reference
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.starter import OwnTask
 from edgetrain.tasks.registry import get_task
-from tests.unit.tasks.test_centres import detector
+from tests.helpers.models.centres import detector
 
 DIGITS = get_task("digits")
 

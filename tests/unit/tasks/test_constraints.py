@@ -8,8 +8,8 @@ from edgetrain.contracts import ClientSettings
 from edgetrain.federated.protocol.assignment import draws_of
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks.compiler.variables import program_variables
-from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, VECTOR, bounded
-from tests.unit.tasks.networks import exported_of
+from tests.helpers.models.layer_table import CLASSES, VECTOR, bounded
+from tests.helpers.models.networks import exported_of
 
 RATE, STEPS, EXAMPLES = 0.5, 6, 16
 

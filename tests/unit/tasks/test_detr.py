@@ -8,7 +8,7 @@ from edgetrain.contracts import DetectorInput, DetectorSpec
 from edgetrain.runtime.detector import Detector
 from edgetrain.tasks.detr import description as detr
 from edgetrain.tasks.detr.conversion import convert, decoder_of
-from tests.unit.fakes.detr import QUERIES, reference, tiny_weights
+from tests.helpers.fakes.detr import QUERIES, reference, tiny_weights
 
 #: Neither square nor a multiple of the strides.
 INPUT = DetectorInput(height=70, width=100, scale=detr.INPUT.scale, offset=detr.INPUT.offset)

@@ -18,7 +18,7 @@ from edgetrain.runtime.frozen_model import FrozenModel
 from edgetrain.tasks.compiler import exporting, freezing, templates, variables
 from edgetrain.tasks.compiler.half_precision import operator_of
 from edgetrain.tasks.int8.conversion import NAMES, convertible, to_int8
-from tests.unit.fakes import squares
+from tests.helpers.fakes import squares
 
 #: From "All operations supported by the Edge TPU", coral.ai/docs/edgetpu/models-intro.
 EDGE_TPU = {

@@ -22,7 +22,7 @@ from edgetrain.tasks.compiler.losses import KerasLoss
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.starter import OwnTask
 from edgetrain.tasks.kinds import LOSSES
-from tests.unit.tasks.networks import interpreter
+from tests.helpers.models.networks import interpreter
 
 BATCH = OwnTask.program_batch
 RNG = np.random.default_rng(4)

@@ -11,9 +11,9 @@ from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.losses import centres
 from edgetrain.tasks.compiler.lowering import regions
-from tests.unit.tasks import test_centres
-from tests.unit.tasks.networks import Exported, partitions
-from tests.unit.tasks.test_centres import BATCH, CELLS, CLASSES, PICTURES, RATE, objects_of, plain_targets
+from tests.helpers.models.centres import BATCH, CELLS, CLASSES, PICTURES, RATE, objects_of, plain_targets
+from tests.helpers.models.centres import detector as detector_of_centres
+from tests.helpers.models.networks import Exported, partitions
 
 #: Enough cells for a bump to cover several.
 FINE = 16
@@ -72,7 +72,7 @@ PLAIN = {"regions": plain_loss, "soft_regions": plain_soft_loss}
 
 @cache
 def detector(loss) -> Exported:
-    small = test_centres.detector()
+    small = detector_of_centres()
     spec = small.spec.model_copy(update={"loss": loss})
     return Exported(small.model, spec, exporting.export_program(small.model, spec))
 

@@ -2,7 +2,6 @@
 
 import re
 import runpy
-from pathlib import Path
 
 import numpy as np
 
@@ -15,8 +14,8 @@ from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.compiler.planning import plan_of
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
+from tests.helpers.project import ROOT
 
-ROOT = Path(__file__).parents[3]
 #: Weights of LEAF's network: 80 characters embedded in 8 numbers, two LSTMs with 256 units and four gates, 80 classes.
 LEAF = {
     "embedding/embeddings": (80, 8),

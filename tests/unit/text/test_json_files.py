@@ -9,7 +9,7 @@ import pytest
 
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.json_files import read_entries, read_json, read_member, read_members
-from tests.unit.text.test_json_text import FAULTS
+from tests.helpers.json_faults import FAULTS
 
 TEXT = '{"größe": 1.5, "images": [{"id": 1, "of": {"a": 2}}, {"id": 2.0}], "users": {"f1": [1], "f2": [2]}}'
 ENCODINGS = ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]

@@ -3,38 +3,8 @@
 import pytest
 
 from edgetrain.text.json_text import JsonInvalid, parse_json
+from tests.helpers.json_faults import FAULTS
 
-#: Invalid text -> column (in line 1) and cause.
-FAULTS = {
-    '{"a": [1, 2,]}': (12, "a comma before ]: expected none"),
-    '{"a": 1, }': (8, "a comma before }: expected none"),
-    '{"a": [1, NaN]}': (11, "NaN is not a valid number in JSON: expected a finite number"),
-    '{"a": -Infinity}': (7, "-Infinity is not a valid number in JSON: expected a finite number"),
-    '{"a": nan}': (7, "nan is not a valid number in JSON: expected a finite number"),
-    '{"a": 0,5}': (8, "a comma within a number: expected a point"),
-    '{"a": .5}': (7, ".5 is not a valid number in JSON: expected one such as -0.5"),
-    '{"a": 01}': (7, "01 is not a valid number in JSON: expected one such as -0.5"),
-    '{"a": [1, 2': (12, "the JSON is incomplete: expected the rest of it"),
-    '{"a": 1} x': (10, "there is more after the end of the JSON: expected one document"),
-    "// settings": (1, "a comment, which JSON does not allow"),
-    '{"a": 1 /* one */}': (9, "a comment, which JSON does not allow"),
-    '{"a": 1 # one': (9, "a comment, which JSON does not allow"),
-    "```json": (1, "a Markdown fence: expected only the text between the fences"),
-    "{'a': 1}": (2, 'another quotation mark: expected "'),
-    "{“a”: 1}": (2, 'another quotation mark: expected "'),
-    "{a: 1}": (2, 'a is not in quotes: expected "a"'),
-    '{"a": True}': (7, "True: expected true"),
-    '{"a": None}': (7, "None: expected null"),
-    '{"a": 1 "b": 2}': (9, "expected a comma or a colon before this"),
-    '["x" "y"]': (6, "expected a comma or a colon before this"),
-    '{"a": "x\ty"}': (9, r"a tab within quotes: expected '\t'"),
-    r'{"a": "C:\data"}': (10, r"a backslash within quotes: expected two (\\)"),
-    r'{"a": "C:\u12"}': (10, r"a backslash within quotes: expected two (\\)"),
-    '{"a": [1}': (9, "} does not belong here"),
-    '{"a":}': (6, "} where a value is expected"),
-    "{1: 2}": (2, "'1': expected a name in double quotes"),
-    "<html>": (1, "'<' is not valid JSON: this may be a web page or XML"),
-}
 #: Further texts that are rejected, with column and cause.
 REFUSED = {
     '{"a": 1e999}': (7, "1e999 is not a valid number in JSON: expected a finite number"),

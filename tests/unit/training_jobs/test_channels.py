@@ -11,9 +11,9 @@ from edgetrain.datasets.boxes.pictures import PictureSource
 from edgetrain.federated import weights
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.coco import annotation, jpeg, write
-from tests.unit.fakes.federation import memory_federation
-from tests.unit.fakes.pictures import exif
+from tests.helpers.fakes.coco import annotation, jpeg, write
+from tests.helpers.fakes.federation import memory_federation
+from tests.helpers.fakes.pictures import exif
 from training_jobs.channels import read_channel
 from training_jobs.folders import TEST, TRAIN, JobFolders
 

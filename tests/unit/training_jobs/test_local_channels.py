@@ -8,8 +8,8 @@ import pytest
 from edgetrain.errors import DataFileInvalid
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.box_sets import write_files
-from tests.unit.fakes.coco import write
+from tests.helpers.fakes.box_sets import write_files
+from tests.helpers.fakes.coco import write
 from training_jobs.channels import read_channel
 from training_jobs.folders import TEST, TRAIN, JobFolders
 from training_jobs.local_channels import write_channels

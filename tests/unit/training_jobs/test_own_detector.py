@@ -16,7 +16,7 @@ from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.job_archive import job_archive
 from edgetrain.tasks.registry import get_task
-from tests.unit.runtime.test_viewed import Tiny, spied
+from tests.helpers.models.viewed import Tiny, spied
 from tools.coins import write_set
 from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner

@@ -1,4 +1,4 @@
-/** The responses of `docs/openapi.json` that the console reads. `python -m tools.console_types` writes this file. */
+/** The responses of `docs/openapi.json` that the console reads. `make generate` writes this file. */
 
 // biome-ignore-all format: generated
 

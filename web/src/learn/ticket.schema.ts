@@ -1,4 +1,4 @@
-/** `Ticket` of `edgetrain/contracts/tickets.py`. `python -m tools.ticket_schema` writes this file. */
+/** `Ticket` of `edgetrain/contracts/tickets.py`. `make generate` writes this file. */
 
 // biome-ignore format: generated
 export const TICKET = {

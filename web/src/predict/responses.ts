@@ -1,4 +1,4 @@
-/** The API's predictions and served tasks. `python -m tools.console_types` writes this file. */
+/** The API's predictions and served tasks. `make generate` writes this file. */
 
 // biome-ignore-all format: generated
 

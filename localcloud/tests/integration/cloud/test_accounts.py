@@ -19,7 +19,7 @@ from localcloud.errors import UsageError
 from localcloud.found import running_clouds
 from localcloud.place import FIRST
 from localcloud.process import RunningCloud
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.waiting import eventually
 
 NEAR, FAR, FAR_REGION = "111122223333", "444455556666", "eu-central-2"
 #: Returns who it is and what it reads at a URL, and stores that in its bucket.

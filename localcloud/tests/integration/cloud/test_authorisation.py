@@ -3,9 +3,9 @@
 import json
 from typing import Any
 
-from localcloud.tests.integration.cloud.conftest import ROLE, Client
-from localcloud.tests.integration.cloud.test_functions import deploy_function
-from localcloud.tests.integration.cloud.test_state_machines import play, run
+from localcloud.tests.helpers.cloud_functions import deploy_function
+from localcloud.tests.helpers.cloud_machines import play, run
+from localcloud.tests.helpers.empty_cloud import ROLE, Client
 
 WRITES = """
 import boto3

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.integration.cloud.conftest import make_client
-from localcloud.tests.integration.cloud.test_functions import resources
+from localcloud.tests.helpers.cloud_functions import resources
+from localcloud.tests.helpers.empty_cloud import make_client
 
 STACK = "Events"
 CODE = "def handler(event, context): print('given', event)"

@@ -10,8 +10,8 @@ from urllib.parse import urlencode, urlsplit
 
 import pytest
 
-from localcloud.tests.integration.cloud.conftest import make_client
-from localcloud.tests.integration.cloud.test_functions import resources
+from localcloud.tests.helpers.cloud_functions import resources
+from localcloud.tests.helpers.empty_cloud import make_client
 
 CODE = """
 import json, os

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from localcloud import process
-from localcloud.tests.integration.cloud.conftest import make_client
-from localcloud.tests.integration.cloud.test_functions import resources
+from localcloud.tests.helpers.cloud_functions import resources
+from localcloud.tests.helpers.empty_cloud import make_client
 
 STACK = "Isolated"
 VPC = {"VpcId": {"Ref": "Vpc"}}

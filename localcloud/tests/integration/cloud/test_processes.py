@@ -16,7 +16,7 @@ from localcloud import process
 from localcloud.errors import CloudAlreadyRunning, NetworkMissing, PortInUse
 from localcloud.nearby.addresses import check_own
 from localcloud.place import LOOPBACK
-from localcloud.tests.integration.cloud.conftest import make_client
+from localcloud.tests.helpers.empty_cloud import make_client
 
 PROJECT = Path(__file__).parents[3]
 TEMPLATE = {"Resources": {"Data": {"Type": "AWS::S3::Bucket", "DeletionPolicy": "Retain"}}}
@@ -115,7 +115,7 @@ def test_in_the_foreground_ctrl_c_ends_it_with_all_that_it_started(tmp_path):
 
 def invoke_something(endpoint: str) -> None:
     """Start a function process, which then remains idle."""
-    from localcloud.tests.integration.cloud.test_functions import deploy_function
+    from localcloud.tests.helpers.cloud_functions import deploy_function
 
     function = deploy_function(lambda service: make_client(endpoint, service), "Warm")
     assert make_client(endpoint, "lambda").invoke(FunctionName=function, Payload=b"{}")["StatusCode"] == 200

@@ -17,7 +17,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from localcloud import process
 from localcloud.errors import StoreUnreadable
 from localcloud.process import RunningCloud
-from localcloud.tests.integration.cloud.conftest import make_client
+from localcloud.tests.helpers.empty_cloud import make_client
 
 WRITERS = 6
 #: The first call is in progress when the process ends. The repeated one finds the file and returns immediately.

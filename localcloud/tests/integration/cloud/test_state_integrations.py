@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.integration.cloud.test_functions import deploy_function
-from localcloud.tests.integration.cloud.test_state_machines import ROLE, run
+from localcloud.tests.helpers.cloud_functions import deploy_function
+from localcloud.tests.helpers.cloud_machines import run
+from localcloud.tests.helpers.empty_cloud import ROLE
 
 
 def calls(resource: str, parameters: dict[str, Any], **more: Any) -> dict[str, Any]:

@@ -1,7 +1,6 @@
 """State machines through boto3, with calls to Lambda and S3."""
 
 import json
-import time
 from typing import Any
 
 import boto3
@@ -10,24 +9,9 @@ from botocore.config import Config
 from botocore.exceptions import ClientError
 
 from localcloud.states_api import NOT_HERE
-from localcloud.tests.integration.cloud.conftest import ROLE
-from localcloud.tests.integration.cloud.test_functions import deploy_function
-
-
-def run(client, definition: dict[str, Any], name: str, input_: object = None) -> dict[str, Any]:
-    """Create a state machine, start it, and wait for its end."""
-    states = client("stepfunctions")
-    arn = states.create_state_machine(name=name, definition=json.dumps(definition), roleArn=ROLE)["stateMachineArn"]
-    return play(client, arn, input_)
-
-
-def play(client, machine: str, input_: object = None) -> dict[str, Any]:
-    """Start an execution, and wait for its end."""
-    states = client("stepfunctions")
-    execution = states.start_execution(stateMachineArn=machine, input=json.dumps(input_))["executionArn"]
-    while (described := states.describe_execution(executionArn=execution))["status"] == "RUNNING":
-        time.sleep(0.01)
-    return described
+from localcloud.tests.helpers.cloud_functions import deploy_function
+from localcloud.tests.helpers.cloud_machines import run
+from localcloud.tests.helpers.empty_cloud import ROLE
 
 
 def invoke(function: str, **more: object) -> dict[str, Any]:

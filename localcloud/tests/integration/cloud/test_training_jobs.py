@@ -18,8 +18,8 @@ from localcloud import process
 from localcloud.cloud import IMAGES
 from localcloud.ecr import CONTEXT, DESCRIPTION, REPOSITORY_URI
 from localcloud.process import RunningCloud
-from localcloud.tests.integration.cloud.conftest import make_client
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.empty_cloud import make_client
+from localcloud.tests.helpers.waiting import eventually
 
 TAG = "c0ffee" * 10
 IMAGE = f"{REPOSITORY_URI}:{TAG}"

@@ -5,9 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from localcloud.functions import Executor
-from localcloud.tests.integration.functions.deployed import REGION, Deployment, SmallCloud
-
-ENDPOINT = "http://127.0.0.1:9"
+from localcloud.tests.helpers.deployed_functions import ENDPOINT, REGION, Deployment, SmallCloud
 
 
 @pytest.fixture(scope="session")

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from localcloud import limits
-from localcloud.tests.integration.functions.deployed import Deployment
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.deployed_functions import Deployment
+from localcloud.tests.helpers.waiting import eventually
 
 NOTES = """
 import pathlib

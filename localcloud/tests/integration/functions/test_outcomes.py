@@ -7,7 +7,7 @@ import pytest
 
 from localcloud import limits, system
 from localcloud.functions import InvocationError
-from localcloud.tests.integration.functions.deployed import Deployment
+from localcloud.tests.helpers.deployed_functions import Deployment
 
 PID = "import os\n\ndef handler(event, context):\n    return os.getpid()\n"
 

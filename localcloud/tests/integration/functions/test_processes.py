@@ -15,9 +15,9 @@ import pytest
 from localcloud import system
 from localcloud.functions import Executor, InvocationError
 from localcloud.functions.process import FunctionProcess
-from localcloud.tests.integration.functions.deployed import REGION, Deployment, SmallCloud, layer
-from localcloud.tests.mechanisms import BOTH, needs_forks
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.deployed_functions import REGION, Deployment, SmallCloud, layer
+from localcloud.tests.helpers.mechanisms import BOTH, needs_forks
+from localcloud.tests.helpers.waiting import eventually
 
 PID = "import os\n\ndef handler(event, context):\n    return os.getpid()\n"
 PARENT_PID = "import os\n\ndef handler(event, context):\n    return os.getppid()\n"
@@ -46,7 +46,7 @@ PARENT = """
 import json, os, sys, threading, pathlib
 sys.path.insert(0, os.getcwd())
 from localcloud.functions import Executor
-from localcloud.tests.integration.functions.deployed import REGION, SmallCloud
+from localcloud.tests.helpers.deployed_functions import REGION, SmallCloud
 from localcloud.tests.integration.functions.test_processes import WAITS
 
 folder = pathlib.Path(sys.argv[1])

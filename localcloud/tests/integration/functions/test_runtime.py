@@ -10,8 +10,7 @@ from pathlib import Path
 import pytest
 
 from localcloud import system
-from localcloud.tests.integration.functions.conftest import ENDPOINT
-from localcloud.tests.integration.functions.deployed import ACCOUNT, REGION, Deployment, layer
+from localcloud.tests.helpers.deployed_functions import ACCOUNT, ENDPOINT, REGION, Deployment, layer
 
 IMPORTS = """
 import importlib

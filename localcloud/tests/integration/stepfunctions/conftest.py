@@ -9,8 +9,8 @@ import boto3
 import pytest
 from moto import mock_aws
 
-from localcloud.tests.fakes.stepfunctions import Bench
-from localcloud.tests.integration.stepfunctions.interpreter import Moto
+from localcloud.tests.helpers.fakes.stepfunctions import Bench
+from localcloud.tests.helpers.moto_interpreter import Moto
 
 CREDENTIALS = {
     "AWS_ACCESS_KEY_ID": "test",

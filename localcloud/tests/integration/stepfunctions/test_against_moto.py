@@ -9,8 +9,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from localcloud.tests.fakes.stepfunctions import Bench, chain, one_state
-from localcloud.tests.integration.stepfunctions.interpreter import Moto, both
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, chain, one_state
+from localcloud.tests.helpers.moto_interpreter import Moto, both
 
 INNER = {"StartAt": "In", "States": {"In": {"Type": "Pass", "End": True}}}
 

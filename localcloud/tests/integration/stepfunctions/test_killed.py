@@ -6,14 +6,14 @@ import subprocess
 import sys
 from pathlib import Path
 
-from localcloud.tests.fakes.stepfunctions import Bench
+from localcloud.tests.helpers.fakes.stepfunctions import Bench
 
 ROOT = Path(__file__).parents[3]
 KILLED = """
 import json, os, signal, sys
 from pathlib import Path
 sys.path.insert(0, {root!r})
-from localcloud.tests.fakes.stepfunctions import Bench, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, one_state
 bench = Bench(Path({journal!r}))
 state = one_state(Type="Map", Label="L", ItemProcessor={{
     "ProcessorConfig": {{"Mode": "DISTRIBUTED", "ExecutionType": "STANDARD"}},

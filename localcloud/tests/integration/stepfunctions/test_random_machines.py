@@ -11,8 +11,8 @@ from typing import Any
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
-from localcloud.tests.fakes.stepfunctions import Bench, Outcome
-from localcloud.tests.integration.stepfunctions.interpreter import Moto
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, Outcome
+from localcloud.tests.helpers.moto_interpreter import Moto
 
 # No paths to multiple values: without a match, AWS returns an empty array and moto an error.
 PATHS = st.sampled_from(["$", "$.a", "$.b", "$.b.c", "$.items", "$.items[0]", "$.text", "$.nothing"])

@@ -1,6 +1,6 @@
 """Resources that common constructs of the CDK create: `TableV2`, `auto_delete_objects`, `log_retention`."""
 
-from localcloud.tests.unit.cloudformation.conftest import Cloud
+from localcloud.tests.helpers.cloudformation import Cloud
 
 
 def table(**replica):

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from localcloud.tests.unit.cloudformation.conftest import Cloud
+from localcloud.tests.helpers.cloudformation import Cloud
 
 ROOT = {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam::123456789012:root"}, "Action": "kms:*", "Resource": "*"}
 LOGS = {

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.unit.cloudformation.conftest import Cloud
+from localcloud.tests.helpers.cloudformation import Cloud
 
 TRUST = {
     "Version": "2012-10-17",

@@ -4,7 +4,7 @@ import pytest
 
 from localcloud.cloudfront.cache import Cache
 from localcloud.cloudfront.policies import CACHE_POLICIES
-from localcloud.tests.unit.cloudfront.conftest import DISABLED, OPTIMIZED, Clock, site_template
+from localcloud.tests.helpers.cloudfront import DISABLED, OPTIMIZED, Clock, site_template
 from localcloud.wsgi import Reply
 
 

@@ -5,7 +5,7 @@ import io
 
 import pytest
 
-from localcloud.tests.unit.cloudfront.conftest import API_HOST, site_template
+from localcloud.tests.helpers.cloudfront import API_HOST, site_template
 from localcloud.wsgi import Reply
 
 SCRIPT = b"export const a = 1;\n" * 200

@@ -5,7 +5,7 @@ from copy import deepcopy
 import pytest
 
 from localcloud.cloudfront.distributions import domain_of, identity_of
-from localcloud.tests.unit.cloudfront.conftest import API_HOST, OPTIMIZED, site_template
+from localcloud.tests.helpers.cloudfront import API_HOST, OPTIMIZED, site_template
 
 
 def test_boto3_can_read_a_distribution(web, site):

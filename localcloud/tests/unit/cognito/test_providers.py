@@ -7,7 +7,7 @@ from botocore.exceptions import ClientError
 
 from localcloud.cloudformation.providers import Providers
 from localcloud.cloudformation.resources import Declared, Made, Provider, Resource
-from localcloud.tests.unit.cognito.conftest import CALLBACK
+from localcloud.tests.helpers.cognito import CALLBACK
 
 POOL = {
     "AliasAttributes": ["email"],

@@ -5,16 +5,7 @@ from urllib.parse import parse_qs, quote, urlencode, urlsplit
 
 import pytest
 
-from localcloud.tests.unit.cognito.conftest import (
-    CALLBACK,
-    PASSWORD,
-    Browser,
-    Form,
-    answer_of,
-    document,
-    location,
-    text,
-)
+from localcloud.tests.helpers.cognito import CALLBACK, PASSWORD, Browser, Form, answer_of, document, location, text
 
 NEW = "Another-horse-2"
 

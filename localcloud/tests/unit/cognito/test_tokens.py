@@ -12,7 +12,7 @@ from joserfc.jwk import RSAKey
 from localcloud.cognito.exchange import proves
 from localcloud.cognito.keys import public_keys
 from localcloud.cognito.messages import FORM
-from localcloud.tests.unit.cognito.conftest import CALLBACK, CHALLENGE, PASSWORD, VERIFIER, document, text
+from localcloud.tests.helpers.cognito import CALLBACK, CHALLENGE, PASSWORD, VERIFIER, document, text
 
 ACCESS = {
     *("sub", "iss", "version", "client_id", "origin_jti", "event_id", "token_use", "scope", "auth_time", "exp", "iat"),

@@ -3,7 +3,7 @@
 import pytest
 from botocore.exceptions import ClientError
 
-from localcloud.tests.unit.cognito.conftest import CALLBACK, PASSWORD
+from localcloud.tests.helpers.cognito import CALLBACK, PASSWORD
 
 
 def refused(call) -> tuple[str, str]:

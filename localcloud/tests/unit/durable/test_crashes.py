@@ -9,7 +9,7 @@ import pytest
 from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
-from localcloud.tests.unit.durable.conftest import Data, RecordingFiles
+from localcloud.tests.helpers.durable import Data, RecordingFiles
 
 
 def test_a_body_is_synced_and_named_and_its_folder_synced_before_the_row_is_committed(tmp_path: Path):

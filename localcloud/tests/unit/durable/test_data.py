@@ -7,7 +7,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from localcloud.errors import StoreUnreadable
-from localcloud.tests.unit.durable.conftest import Data
+from localcloud.tests.helpers.durable import Data
 
 PART = 5 << 20
 

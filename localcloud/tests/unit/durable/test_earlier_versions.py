@@ -18,8 +18,8 @@ from localcloud.cognito.pools import find_client
 from localcloud.durable import StoreFailed
 from localcloud.loopback import Loopback
 from localcloud.moto_keeping import WRITTEN_BY
-from localcloud.tests.unit.durable.conftest import Data, RecordingFiles, forget
-from localcloud.tests.unit.durable.formats.write_people import answers
+from localcloud.tests.helpers.durable import Data, RecordingFiles, forget
+from localcloud.tests.helpers.people import answers
 
 STORED = Path(__file__).with_name("formats")
 

@@ -11,8 +11,8 @@ import pytest
 from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
-from localcloud.tests.unit.durable.conftest import Data, RecordingFiles
-from localcloud.tests.unit.durable.formats.write_people import answers, fill
+from localcloud.tests.helpers.durable import Data, RecordingFiles
+from localcloud.tests.helpers.people import answers, fill
 
 NEW = {"MessageAction": "SUPPRESS", "UserAttributes": [{"Name": "email", "Value": "new@example.org"}]}
 Change = Callable[[Any, str], Any]

@@ -29,7 +29,7 @@ from localcloud.http_api.definition import (
     Segment,
 )
 from localcloud.moto_keeping import OURS
-from localcloud.tests.fakes.records import Holder
+from localcloud.tests.helpers.fakes.records import Holder
 
 PLAIN = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary()
 VALUES = st.recursive(

@@ -14,7 +14,7 @@ from moto.awslambda.models import lambda_backends
 from localcloud.durable import Row
 from localcloud.moto_keeping import BACKEND, WRITTEN_BY
 from localcloud.place import ACCOUNT, REGION
-from localcloud.tests.unit.durable.conftest import Data, RecordingFiles
+from localcloud.tests.helpers.durable import Data, RecordingFiles
 
 TRUSTED = {"Effect": "Allow", "Principal": {"Service": "lambda.amazonaws.com"}, "Action": "sts:AssumeRole"}
 TRUST = json.dumps({"Version": "2012-10-17", "Statement": [TRUSTED]})

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
-from localcloud.tests.unit.durable.conftest import Data
+from localcloud.tests.helpers.durable import Data
 
 PASSWORD = "Correct-horse-1"
 

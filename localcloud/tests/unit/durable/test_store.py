@@ -7,7 +7,7 @@ import pytest
 
 from localcloud.durable import Row, Store, StoreFailed
 from localcloud.errors import StoreUnreadable
-from localcloud.tests.unit.durable.conftest import RecordingFiles
+from localcloud.tests.helpers.durable import RecordingFiles
 
 
 def rows(store: Store, kind: str = "k") -> list[tuple[str, str, str]]:

@@ -5,7 +5,7 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from localcloud.tests.unit.events.conftest import FUNCTION, TARGET, Cloud
+from localcloud.tests.helpers.events import FUNCTION, TARGET, Cloud
 
 
 def entry(**changes):

@@ -9,7 +9,7 @@ import pytest
 from localcloud import limits
 from localcloud.functions.asynchronous import LAST_BACKOFF_SECONDS, Event, EventQueue
 from localcloud.functions.interface import InvocationError, Result
-from localcloud.tests.fakes.functions import Clock
+from localcloud.tests.helpers.fakes.functions import Clock
 
 THROTTLED = InvocationError("TooManyRequestsException", 429, "Rate Exceeded.")
 

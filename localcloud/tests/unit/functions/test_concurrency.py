@@ -5,7 +5,7 @@ from contextlib import ExitStack
 import pytest
 
 from localcloud.functions import Concurrency, FunctionConfiguration, InvocationError, Throttled
-from localcloud.tests.fakes.functions import configuration
+from localcloud.tests.helpers.fakes.functions import configuration
 
 
 def refusal(concurrency: Concurrency, function: FunctionConfiguration) -> str | None:

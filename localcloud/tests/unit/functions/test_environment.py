@@ -8,7 +8,7 @@ import pytest
 from localcloud.functions.environment import environment
 from localcloud.functions.interface import Credentials, FunctionConfiguration
 from localcloud.functions.runtime import Runtime
-from localcloud.tests.fakes.functions import configuration
+from localcloud.tests.helpers.fakes.functions import configuration
 
 
 def of(function: FunctionConfiguration) -> dict[str, str]:

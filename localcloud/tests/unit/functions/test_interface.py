@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from localcloud.functions.interface import hex_digest
-from localcloud.tests.fakes.functions import configuration
+from localcloud.tests.helpers.fakes.functions import configuration
 
 
 @pytest.mark.parametrize(

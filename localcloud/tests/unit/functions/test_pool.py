@@ -3,7 +3,7 @@
 import pytest
 
 from localcloud.functions.pool import AGE_SECONDS, IDLE_ALTOGETHER, IDLE_SECONDS, Pool, PoolClosed
-from localcloud.tests.fakes.functions import Clock, FakeProcess, configuration
+from localcloud.tests.helpers.fakes.functions import Clock, FakeProcess, configuration
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import json
 
 from localcloud.http_api.access_log import AccessLog, call_values, known_values, line
-from localcloud.tests.unit.http_api.conftest import make_call
+from localcloud.tests.helpers.http_api import make_call
 
 
 def test_variables():

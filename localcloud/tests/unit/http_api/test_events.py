@@ -10,7 +10,7 @@ import pytest
 
 from localcloud.http_api.events import make_event, make_request_id
 from localcloud.http_api.tokens import Authorised
-from localcloud.tests.unit.http_api.conftest import make_call
+from localcloud.tests.helpers.http_api import make_call
 
 GOLDEN = Path(__file__).parent / "golden" / "event.json"
 

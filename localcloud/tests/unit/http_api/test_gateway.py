@@ -14,7 +14,7 @@ from localcloud import limits
 from localcloud.functions import InvocationError
 from localcloud.http_api.definition import Cors, Route, Throttle, route_key
 from localcloud.http_api.gateway import WAITING
-from localcloud.tests.unit.http_api.conftest import API, ORIGIN, make_request, make_stage
+from localcloud.tests.helpers.http_api import API, ORIGIN, make_request, make_stage
 
 
 def body_of(reply):

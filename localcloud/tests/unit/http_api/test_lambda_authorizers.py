@@ -14,7 +14,7 @@ from localcloud.http_api.lambda_authorizers import Answer, Asked, LambdaAuthoriz
 from localcloud.http_api.routing import Match
 from localcloud.http_api.tokens import Refused
 from localcloud.iam.policies import Policy
-from localcloud.tests.unit.http_api.conftest import API, make_call, make_stage
+from localcloud.tests.helpers.http_api import API, make_call, make_stage
 
 ARN = f"arn:aws:execute-api:us-east-1:123456789012:{API}/api"
 

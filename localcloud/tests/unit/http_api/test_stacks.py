@@ -21,7 +21,7 @@ from localcloud.iam.resource_policies import function_policy
 from localcloud.loopback import ENDPOINT, Loopback
 from localcloud.moto_app import MotoApplication
 from localcloud.public_hosts import PublicHosts
-from localcloud.tests.fakes.services import NotKept
+from localcloud.tests.helpers.fakes.services import NotKept
 
 
 class Cloud:

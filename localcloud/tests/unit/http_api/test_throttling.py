@@ -4,7 +4,7 @@ import pytest
 
 from localcloud.http_api.definition import Throttle
 from localcloud.http_api.throttling import Throttles
-from localcloud.tests.unit.http_api.conftest import make_stage
+from localcloud.tests.helpers.http_api import make_stage
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from localcloud.iam.acting import acting_as
 from localcloud.iam.authoriser import NotAuthorised
 from localcloud.iam.needs import Need
 from localcloud.loopback import session_with
-from localcloud.tests.unit.iam.conftest import Guarded, grant
+from localcloud.tests.helpers.iam import Guarded, grant
 from localcloud.wsgi import Reply, call
 
 

@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 
 from localcloud.iam.policies import CURRENT
 from localcloud.place import ACCOUNT, REGION
-from localcloud.tests.unit.iam.conftest import Guarded
+from localcloud.tests.helpers.iam import Guarded
 
 TO_ACCOUNT = {
     "Effect": "Allow",

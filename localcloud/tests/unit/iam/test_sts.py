@@ -7,7 +7,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from localcloud.place import ACCOUNT
-from localcloud.tests.unit.iam.conftest import Guarded, grant
+from localcloud.tests.helpers.iam import Guarded, grant
 
 SERVICE = {"Effect": "Allow", "Principal": {"Service": "lambda.amazonaws.com"}, "Action": "sts:AssumeRole"}
 

@@ -4,7 +4,7 @@ import io
 
 import pytest
 
-from localcloud.tests.unit.s3.conftest import S3
+from localcloud.tests.helpers.s3 import S3
 from localcloud.wsgi import call
 
 SITE = "http://127.0.0.1:4567"

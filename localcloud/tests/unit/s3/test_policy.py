@@ -8,7 +8,7 @@ from botocore.exceptions import ClientError
 from localcloud.iam.composed import Iam
 from localcloud.s3.errors import S3Error
 from localcloud.s3.policy import BucketPolicy
-from localcloud.tests.unit.s3.conftest import make_s3
+from localcloud.tests.helpers.s3 import make_s3
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from localcloud.sagemaker.image_process import ImageProcess, Program
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.waiting import eventually
 
 #: Starts a child process that would outlive it, and prints the child's process id.
 PARENT = """

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from localcloud.tests.unit.sagemaker.conftest import IMAGE
+from localcloud.tests.helpers.sagemaker import IMAGE
 
 
 def template(version: str = "1", *, memory: int = 1024) -> str:

@@ -6,8 +6,8 @@ import pytest
 
 from localcloud.sagemaker.training.inputs import InputFailed, fetch_channels, name_below
 from localcloud.sagemaker.training.plan import read_plan
-from localcloud.tests.fakes.training_jobs import Objects
-from localcloud.tests.unit.sagemaker.test_training_requests import ASKED, channel
+from localcloud.tests.helpers.fakes.training_jobs import Objects
+from localcloud.tests.helpers.training_requests import ASKED, channel
 
 
 def fetch(tmp_path, content, url, kind="S3Prefix"):

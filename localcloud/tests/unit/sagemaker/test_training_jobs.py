@@ -13,8 +13,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from localcloud.sagemaker.training import life, outputs
-from localcloud.tests.unit.sagemaker.conftest import IMAGE, SageMaker
-from localcloud.tests.waiting import eventually
+from localcloud.tests.helpers.sagemaker import IMAGE, SageMaker
+from localcloud.tests.helpers.waiting import eventually
 
 SPOT = {
     "EnableManagedSpotTraining": True,

@@ -4,8 +4,8 @@ import pytest
 
 from localcloud.sagemaker.training.outputs import Checkpoints, OutputFailed
 from localcloud.sagemaker.training.plan import read_plan
-from localcloud.tests.fakes.training_jobs import Objects
-from localcloud.tests.unit.sagemaker.test_training_requests import ASKED
+from localcloud.tests.helpers.fakes.training_jobs import Objects
+from localcloud.tests.helpers.training_requests import ASKED
 
 IN_S3 = "s3://data/c/step"
 

@@ -1,7 +1,7 @@
 """Changes of a job's record: running times, and the effect of a crash of the cloud."""
 
 from localcloud.sagemaker.training.record import Record
-from localcloud.tests.unit.sagemaker.test_training_requests import ASKED
+from localcloud.tests.helpers.training_requests import ASKED
 
 
 def running() -> Record:

@@ -8,21 +8,7 @@ from botocore.exceptions import ClientError
 from localcloud.json_api import Refused
 from localcloud.sagemaker.training.plan import Place, read_plan
 from localcloud.service_models import check
-from localcloud.tests.unit.sagemaker.conftest import IMAGE
-
-ASKED = {
-    "TrainingJobName": "job",
-    "AlgorithmSpecification": {"TrainingImage": IMAGE, "TrainingInputMode": "File"},
-    "RoleArn": "arn:aws:iam::123456789012:role/trainer",
-    "OutputDataConfig": {"S3OutputPath": "s3://models"},
-    "ResourceConfig": {"InstanceType": "ml.m5.large", "InstanceCount": 1, "VolumeSizeInGB": 1},
-    "StoppingCondition": {"MaxRuntimeInSeconds": 60},
-}
-SOURCE = {"S3DataType": "S3Prefix", "S3Uri": "s3://data/train"}
-
-
-def channel(source=SOURCE, **more):
-    return {"InputDataConfig": [{"ChannelName": "train", "DataSource": {"S3DataSource": source}, **more}]}
+from localcloud.tests.helpers.training_requests import ASKED, SOURCE, channel
 
 
 def algorithm(**more):

@@ -1,29 +1,3 @@
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from localcloud.tests.helpers.benches import bench, opened
 
-import pytest
-
-from localcloud.tests.fakes.stepfunctions import Bench
-
-
-@pytest.fixture
-def bench(tmp_path: Path) -> Iterator[Bench]:
-    bench = Bench(tmp_path / "journal.sqlite")
-    yield bench
-    bench.engine.close()
-
-
-@pytest.fixture
-def opened(tmp_path: Path) -> Iterator[Callable[[bytes, Bench], Bench]]:
-    """Return a function that opens a saved journal with the cloud of another bench."""
-    benches: list[Bench] = []
-
-    def opened(content: bytes, before: Bench) -> Bench:
-        path = tmp_path / f"again{len(benches)}.sqlite"
-        path.write_bytes(content)
-        benches.append(Bench(path, before=before, since=before.clock.now()))
-        return benches[-1]
-
-    yield opened
-    for bench in benches:
-        bench.engine.close()
+__all__ = ["bench", "opened"]  # fixtures

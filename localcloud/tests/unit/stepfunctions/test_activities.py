@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from localcloud.place import ACCOUNT, REGION
-from localcloud.tests.fakes.stepfunctions import Bench, chain, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, chain, one_state
 
 ARN = f"arn:aws:states:{REGION}:{ACCOUNT}:activity:"
 GIVEN = {"Value1": "HelloWorld"}

@@ -7,7 +7,7 @@ from botocore.loaders import Loader
 from botocore.model import ListShape, ServiceModel, Shape, StructureShape
 
 from localcloud.stepfunctions import StepFunctionsApi
-from localcloud.tests.fakes.stepfunctions import MACHINE_ARN, Bench, chain, failed, invoke, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import MACHINE_ARN, Bench, chain, failed, invoke, one_state
 
 MODEL = ServiceModel(Loader().load_service_model("stepfunctions", "service-2"))
 OTHER = f"{MACHINE_ARN}x"

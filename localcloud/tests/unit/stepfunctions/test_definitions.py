@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from localcloud.stepfunctions import InvalidDefinition, check_definition
-from localcloud.tests.fakes.stepfunctions import FUNCTION_ARN, INVOKE, chain, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import FUNCTION_ARN, INVOKE, chain, one_state
 
 PASS = {"Type": "Pass"}
 INNER = {"StartAt": "In", "States": {"In": {"Type": "Pass", "End": True}}}

@@ -12,7 +12,15 @@ import pytest
 from localcloud import limits
 from localcloud.json_api import Refused
 from localcloud.stepfunctions import InvalidDefinition, JournalUnreadable, StateMachine
-from localcloud.tests.fakes.stepfunctions import MACHINE_ARN, PATIENCE_SECONDS, ROLE, Bench, chain, invoke, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import (
+    MACHINE_ARN,
+    PATIENCE_SECONDS,
+    ROLE,
+    Bench,
+    chain,
+    invoke,
+    one_state,
+)
 
 WAITS = one_state(Type="Wait", Seconds=1000)
 PASSES = one_state(Type="Pass")

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from localcloud.limits import INLINE_MAP_CONCURRENCY
-from localcloud.tests.fakes.stepfunctions import Bench, failed, invoke, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, failed, invoke, one_state
 
 
 def branch(name: str, **state: Any) -> dict[str, Any]:

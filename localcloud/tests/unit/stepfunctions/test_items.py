@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import ROLE, Bench, ServiceError, failed, one_state
-from localcloud.tests.unit.stepfunctions.test_map_runs import children, distributed, map_run, reader
+from localcloud.tests.helpers.fakes.stepfunctions import ROLE, Bench, ServiceError, failed, one_state
+from localcloud.tests.helpers.map_runs import children, distributed, map_run, reader
 
 BATCHED = {"FunctionName": "f", "Payload.$": "$"}
 

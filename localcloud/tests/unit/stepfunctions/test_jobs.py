@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import Bench, ServiceError, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, ServiceError, one_state
 
 PARAMETERS = {
     "TrainingJobName": "job",

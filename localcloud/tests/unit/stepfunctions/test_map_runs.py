@@ -6,28 +6,10 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import MACHINE_ARN, ROLE, Bench, failed, invoke, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import MACHINE_ARN, ROLE, Bench, failed, invoke, one_state
+from localcloud.tests.helpers.map_runs import children, distributed, map_run, reader
 
 CHILD_MACHINE = f"{MACHINE_ARN}/Clients"
-
-
-def distributed(state: dict[str, Any] | None = None, **fields: Any) -> dict[str, Any]:
-    inner = state or {"Type": "Pass"}
-    ends = {} if inner["Type"] == "Fail" else {"End": True}
-    processor = {
-        "ProcessorConfig": {"Mode": "DISTRIBUTED", "ExecutionType": "STANDARD"},
-        "StartAt": "In",
-        "States": {"In": {**inner, **ends}},
-    }
-    return {"Type": "Map", "Label": "Clients", "ItemProcessor": processor, **fields}
-
-
-def reader(**config: Any) -> dict[str, Any]:
-    return {
-        "Resource": "arn:aws:states:::s3:getObject",
-        "ReaderConfig": {"InputType": "JSON", **config},
-        "Parameters": {"Bucket": "runs", "Key.$": "$.key"},
-    }
 
 
 def fails_on(*bad: Any) -> Any:
@@ -37,21 +19,6 @@ def fails_on(*bad: Any) -> Any:
         return payload
 
     return function
-
-
-def children(bench: Bench, arn: str) -> list[dict[str, Any]]:
-    """Return the executions of an execution's only map run, in the order of their items."""
-    (run,) = bench.api.call("ListMapRuns", {"executionArn": arn})[1]["mapRuns"]
-    listed = bench.api.call("ListExecutions", {"mapRunArn": run["mapRunArn"], "maxResults": 1000})[1]["executions"]
-    return [
-        bench.api.call("DescribeExecution", {"executionArn": execution["executionArn"]})[1]
-        for execution in reversed(listed)
-    ]
-
-
-def map_run(bench: Bench, arn: str) -> dict[str, Any]:
-    (run,) = bench.api.call("ListMapRuns", {"executionArn": arn})[1]["mapRuns"]
-    return bench.api.call("DescribeMapRun", {"mapRunArn": run["mapRunArn"]})[1]
 
 
 def test_a_role_that_may_not_start_its_machine_plays_no_items(bench: Bench) -> None:

@@ -7,7 +7,16 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import MACHINES, ROLE, Bench, Outcome, chain, failed, invoke, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import (
+    MACHINES,
+    ROLE,
+    Bench,
+    Outcome,
+    chain,
+    failed,
+    invoke,
+    one_state,
+)
 
 EXECUTIONS = MACHINES.replace(":stateMachine:", ":execution:")
 DOUBLES = one_state(Type="Pass", Parameters={"x.$": "States.MathAdd($.x, $.x)"})

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from localcloud import limits
-from localcloud.tests.fakes.stepfunctions import Bench, chain, failed, invoke, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, chain, failed, invoke, one_state
 
 DISTRIBUTED = {"Mode": "DISTRIBUTED", "ExecutionType": "STANDARD"}
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import Bench, chain, invoke, one_state
-from localcloud.tests.unit.stepfunctions.test_resuming import DISTRIBUTED, Adder, adds
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, chain, invoke, one_state
+from localcloud.tests.helpers.resuming import DISTRIBUTED, Adder, adds
 
 
 def resumed(bench: Bench, after: float) -> Bench:

@@ -10,7 +10,7 @@ import pytest
 
 from localcloud.service_calls import call_service, from_model, to_model
 from localcloud.stepfunctions.services import SERVICES, operation_of
-from localcloud.tests.fakes.stepfunctions import ROLE, Bench, ServiceError, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import ROLE, Bench, ServiceError, one_state
 
 TIME = datetime(2024, 5, 6, 7, 8, 9, 250_000, UTC)
 PAGE = Path(__file__).parents[3] / "docs" / "step-functions.md"

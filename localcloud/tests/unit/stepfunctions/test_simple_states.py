@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import MACHINE_ARN, ROLE, Bench, chain, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import MACHINE_ARN, ROLE, Bench, chain, one_state
 
 
 def test_a_history_is_numbered_and_linked(bench: Bench) -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from localcloud.limits import KIB
 from localcloud.stepfunctions.replies import status_change
 from localcloud.stepfunctions.tables import ExecutionRow
-from localcloud.tests.fakes.stepfunctions import PATIENCE_SECONDS, Bench, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import PATIENCE_SECONDS, Bench, one_state
 
 WAITS = one_state(Type="Wait", Seconds=1000)
 

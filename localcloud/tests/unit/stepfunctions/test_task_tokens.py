@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from localcloud.tests.fakes.stepfunctions import INVOKE, Bench, Outcome, chain, failed, one_state
+from localcloud.tests.helpers.fakes.stepfunctions import INVOKE, Bench, Outcome, chain, failed, one_state
 
 WAITS = "arn:aws:states:::lambda:invoke.waitForTaskToken"
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from localcloud import limits
-from localcloud.tests.fakes.stepfunctions import (
+from localcloud.tests.helpers.fakes.stepfunctions import (
     FUNCTION_ARN,
     ROLE,
     Bench,

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from localcloud.stepfunctions.tries import matches
-from localcloud.tests.fakes.stepfunctions import Bench, failed, invoke
+from localcloud.tests.helpers.fakes.stepfunctions import Bench, failed, invoke
 
 
 @pytest.mark.parametrize(

@@ -19,9 +19,9 @@ from edgetrain.lambda_entry.keeper_entry import QUESTION, deployed_keeper, serve
 from edgetrain.stores.mask_keeper import DeployedKeeper, KeptAnswers, read_private_key
 from edgetrain.stores.rows import TableRows
 from edgetrain.support.p256 import new_key, private_pem, read_private
-from tests.unit.fakes.api import FakeContext
-from tests.unit.fakes.aws import fake_aws
-from tests.unit.fakes.contributions import create_state_table
+from tests.helpers.fakes.api import FakeContext
+from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.contributions import create_state_table
 
 EVENT = json.loads((Path(__file__).parents[3] / "events" / "keeper" / "keep_masks.json").read_text())
 

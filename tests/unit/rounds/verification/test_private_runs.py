@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.contracts import ClosedRound
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.base import read_record
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 #: The service adds the noise, or the clients do.
 BY_SERVICE = [{"clip_norm": 0.5}, {"clip_norm": "adaptive"}]

@@ -14,7 +14,7 @@ from edgetrain.federated import weights
 from edgetrain.rounds.verification import temporary_output
 from edgetrain.rounds.verification.findings import RunVerdict
 from edgetrain.rounds.verification.verify_run import verify_run
-from tests.unit.rounds.conftest import RUN, Federation, put_data, put_program
+from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
 
 ROUNDS = 3
 GIVEN: dict[str, Any] = {"rounds": ROUNDS, "updates_per_tile": 4, "strategy": {"name": "fedadam"}}

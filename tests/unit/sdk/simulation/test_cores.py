@@ -13,7 +13,7 @@ from edgetrain.rounds import train_client
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.sdk.simulation.processes import Processes, shares
 from edgetrain.support.cores import usable_cores
-from tests.unit.fakes.cores import has_cores, shares_short_calls
+from tests.helpers.fakes.cores import has_cores, shares_short_calls
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ import pytest
 import edgetrain
 from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.tasks.registry import get_task
-from tests.unit.fakes.tables import table_source
+from tests.helpers.fakes.tables import table_source
 
 PAGE = Path(__file__).parents[4] / "docs" / "tasks.md"
 

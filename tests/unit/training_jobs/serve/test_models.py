@@ -13,9 +13,9 @@ from werkzeug.test import Client
 from edgetrain import keys, limits
 from edgetrain.contracts.predictions import SelfTest
 from edgetrain.errors import TransientError
-from tests.unit.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
-from tests.unit.fakes.stores import MemoryStore
-from tests.unit.training_jobs.serve.test_versions import point, publish
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
+from tests.helpers.fakes.stores import MemoryStore
+from tests.helpers.served_versions import point, publish
 from training_jobs.serve import models
 from training_jobs.serve.app import ServingApplication
 from training_jobs.serve.pool import load_pool

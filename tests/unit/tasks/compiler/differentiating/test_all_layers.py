@@ -4,9 +4,9 @@ import keras
 
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED
 from edgetrain.tasks.keras_internals import layers_within
-from tests.unit.engines.table import PLAIN
-from tests.unit.tasks.compiler.differentiating.layer_table import RANDOM, TRAINED
-from tests.unit.tasks.networks import NETWORKS
+from tests.helpers.engines.table import PLAIN
+from tests.helpers.models.layer_table import RANDOM, TRAINED
+from tests.helpers.models.networks import NETWORKS
 
 #: Base classes, and layers for other frameworks.
 NO_LAYERS_OF_MODELS = {

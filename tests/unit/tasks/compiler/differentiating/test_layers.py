@@ -10,10 +10,10 @@ from edgetrain.tasks.compiler.differentiating.loops import with_loops
 from edgetrain.tasks.compiler.differentiating.noise import Noise
 from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.variables import program_variables
-from tests.slow import slow_except
-from tests.unit.tasks.compiler.differentiating.layer_table import CLASSES, RANDOM, TRAINED
-from tests.unit.tasks.compiler.lowering.test_templates import answers, filled
-from tests.unit.tasks.networks import BATCH, exported_of, tensorflow_step
+from tests.helpers.models.layer_table import CLASSES, RANDOM, TRAINED
+from tests.helpers.models.networks import BATCH, exported_of, tensorflow_step
+from tests.helpers.models.templates import answers, filled
+from tests.helpers.slow import slow_except
 
 RATE = 0.5
 #: The cases of `make test`.

@@ -21,17 +21,10 @@ from edgetrain.tasks.compiler.keras_loops import KerasLoops
 from edgetrain.tasks.compiler.preparing import prepared
 from edgetrain.tasks.files.loading import task_of_model
 from edgetrain.tasks.models import last_operators
-from tests.slow import slow_except
-from tests.unit.tasks.compiler.differentiating.layer_table import row
-from tests.unit.tasks.compiler.differentiating.recurrent_table import (
-    LOOPED,
-    SERIES,
-    UNROLLED,
-    Cell,
-    Penalised,
-    cell_with,
-)
-from tests.unit.tasks.networks import described
+from tests.helpers.models.layer_table import row
+from tests.helpers.models.networks import described
+from tests.helpers.models.recurrent_table import LOOPED, SERIES, UNROLLED, Cell, Penalised, cell_with
+from tests.helpers.slow import slow_except
 
 
 def first_graph(program: bytes) -> list[int]:

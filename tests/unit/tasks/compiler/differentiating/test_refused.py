@@ -8,8 +8,8 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.errors import LayerNotSupported
 from edgetrain.tasks.compiler.differentiating import refusals
 from edgetrain.tasks.models import over_input
-from tests.unit.tasks.compiler.differentiating.layer_table import IMAGE, VECTOR, row
-from tests.unit.tasks.networks import exported_of
+from tests.helpers.models.layer_table import IMAGE, VECTOR, row
+from tests.helpers.models.networks import exported_of
 
 NAME = "culprit"
 SETTINGS = {

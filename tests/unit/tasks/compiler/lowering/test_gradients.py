@@ -6,7 +6,7 @@ import pytest
 from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler import variables
 from edgetrain.tasks.registry import get_task
-from tests.unit.tasks.networks import BATCH, IMAGES, NETWORKS, exported, partitions, random_images, tensorflow_steps
+from tests.helpers.models.networks import BATCH, IMAGES, NETWORKS, exported, partitions, random_images, tensorflow_steps
 
 RATE = 0.3
 #: Tolerances for rounding with different orders of summation.

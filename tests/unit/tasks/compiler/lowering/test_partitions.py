@@ -6,7 +6,7 @@ import tensorflow as tf
 
 from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler.lowering import Chain
-from tests.unit.tasks.networks import NETWORKS, exported, exported_of, partitions
+from tests.helpers.models.networks import NETWORKS, exported, exported_of, partitions
 
 
 @pytest.mark.parametrize("signature", [signatures.TRAIN, signatures.INFER])

@@ -17,26 +17,9 @@ from edgetrain.tasks.compiler import exporting, templates, variables
 from edgetrain.tasks.compiler.freezing import freeze
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
-from tests.unit.tasks.networks import BATCH, NETWORKS, exported, interpreter
-from tests.unit.tasks.test_centres import detector
-
-
-def filled(template: templates.Template, spec, weights) -> bytes:
-    return frozen_with(template.body, spec.model_copy(update={"frozen": template.places}), weights)
-
-
-def answers(program: bytes, x: np.ndarray) -> dict[str, np.ndarray]:
-    """Return a frozen model's output for each example."""
-    loaded = interpreter(program)
-    loaded.allocate_tensors()
-    messages = []
-    for example in x:
-        loaded.set_tensor(loaded.get_input_details()[0]["index"], example[None])
-        loaded.invoke()
-        messages.append(
-            {output["name"]: loaded.get_tensor(output["index"])[0] for output in loaded.get_output_details()}
-        )
-    return {name: np.stack([outputs[name] for outputs in messages]) for name in messages[0]}
+from tests.helpers.models.centres import detector
+from tests.helpers.models.networks import BATCH, NETWORKS, exported
+from tests.helpers.models.templates import answers, filled
 
 
 @pytest.mark.parametrize("network", NETWORKS)

@@ -1,0 +1,1 @@
+"""The API without API Gateway, and requests for it."""

@@ -1,0 +1,144 @@
+"""The routes for administrators and operators, with in-memory services."""
+
+import json
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from edgetrain import limits
+from edgetrain.api.changes.list_changes import list_changes
+from edgetrain.api.deadline import Deadline
+from edgetrain.api.fleet import change_fleet
+from edgetrain.api.fleet.invite_to_fleet import invite_device, invite_site
+from edgetrain.api.fleet.list_fleet import list_devices, list_sites
+from edgetrain.api.fleet.members import Fleet
+from edgetrain.api.models.catalogue import Catalogue
+from edgetrain.api.models.list_models import list_models
+from edgetrain.api.models.roll_out_model import roll_back_model, roll_out_model
+from edgetrain.api.models.start_promotion import get_promotion, start_promotion
+from edgetrain.api.routes import ROUTES
+from edgetrain.api.runs.get_run_details import RunCosts, get_run_details
+from edgetrain.api.runs.plan_options import get_plan_options
+from edgetrain.api.runs.plan_run import plan_run
+from edgetrain.api.runs.status import Runs
+from edgetrain.api.runs.write_run_report import write_run_report
+from edgetrain.api.trainings.list_trainings import Trainings, list_trainings
+from edgetrain.contracts import DeviceRow, SiteRow, VersionPromotion
+from edgetrain.lambda_entry.route_entry import Route, serve_routes
+from edgetrain.reporting.planning import Platform, estimate
+from edgetrain.rounds.shared import RoundStores
+from edgetrain.stores.changes import ChangeStore
+from edgetrain.stores.fleet.enrolling import Invitations
+from edgetrain.stores.fleet.reachable import lack_of_devices
+from edgetrain.stores.fleet.sites import SiteStore
+from edgetrain.stores.fleet.tickets import DynamoTickets
+from edgetrain.stores.rows import TableRows
+from edgetrain.stores.run_context import StoredContext
+from tests.helpers.api.gateway import Answer, event_of
+from tests.helpers.fakes.api import FakeContext, FakeVersions
+from tests.helpers.fakes.contributions import MemoryTasks
+from tests.helpers.fakes.devices import API, Deployment
+from tests.helpers.fakes.federation import MemoryExecutions
+from tests.helpers.fakes.sagemaker import ENDPOINT
+from tests.helpers.fakes.stores import memory_stores
+from tests.helpers.rounds.federation import Federation, put_data, put_program
+
+OPERATOR = {"cognito:groups": "[operators]", "scope": "edgetrain/detect edgetrain/contribute"}
+PLATFORM = Platform(
+    architecture="x86_64", memory=None, is_local=False, reads_examples=False, concurrency_quota=lambda: 1_000
+)
+DEADLINE = Deadline(limits.DETECTION_SECONDS)
+JOINED = "1970-01-01T00:00:00+00:00"
+
+
+class Console:
+    """A deployment with these `stores`, or new ones with the task `toy`. `cloud` has its devices, and `world` plays its runs."""
+
+    def __init__(self, stores: RoundStores | None = None) -> None:
+        self.cloud, self.executions = Deployment(), MemoryExecutions()
+        self.sites = SiteStore(TableRows(self.cloud.table, "table"))
+        self.tickets = DynamoTickets(self.cloud.table, "table")
+        self.stores = stores or replace(
+            memory_stores(), runs=FakeVersions(), models=self.cloud.versions, sites=self.sites
+        )
+        self.world = Federation(self.stores)
+        self.catalogue, self.costs = Catalogue(self.stores.models), RunCosts(self.stores, self.world.clock)
+        self.changes = ChangeStore(TableRows(self.cloud.table, "table"))
+        self.signs, self.waiting = True, MemoryTasks()
+        if stores is None:
+            put_data(self.stores, clients=10)
+            put_program(self.stores)
+
+    def named(self) -> dict[str, Route]:
+        """Return the routes by their names."""
+        cloud, stores, catalogue, endpoints = self.cloud, self.stores, self.catalogue, {"objects": ENDPOINT}
+        fleet = Fleet(cloud.devices, self.sites, cloud.versions, lambda: cloud.now)
+        rollouts = cloud.rollouts if self.signs else None
+        invitations = Invitations(
+            devices=cloud.devices, sites=self.sites, publisher=cloud.publisher, keeper=None, operator="1" * 12, api=API
+        )
+        context = StoredContext(stores, stores.memory, describe=self.executions.describe, asks_keeper=False)
+        runs = Runs(stores.state_table, self.executions)
+        lack = partial(lack_of_devices, cloud.devices.devices, self.tickets)
+        return {
+            "GetRunDetails": partial(get_run_details, stores, stores.runs, self.costs, self.world.clock),
+            "WriteRunReport": partial(write_run_report, stores, runs, stores.runs, DEADLINE, self.world.clock),
+            "ListTrainings": partial(list_trainings, Trainings(stores.runs, self.executions.describe)),
+            "PlanRun": partial(plan_run, context, partial(estimate, stores, PLATFORM), lack),
+            "GetPlanOptions": partial(get_plan_options, stores, self.sites),
+            "ListModels": partial(list_models, catalogue, {"objects": 1}, cloud.devices, can_roll_out=self.signs),
+            "StartPromotion": partial(start_promotion, catalogue, endpoints, "shared", self.executions, cloud.clock),
+            "GetPromotion": partial(get_promotion, self.executions),
+            "RollOutModel": partial(roll_out_model, rollouts, catalogue),
+            "RollBackModel": partial(roll_back_model, rollouts),
+            "ListChanges": partial(list_changes, self.changes),
+            "ListDevices": partial(list_devices, fleet),
+            "ListSites": partial(list_sites, fleet),
+            "InviteDevice": partial(invite_device, invitations, cloud.clock),
+            "InviteSite": partial(invite_site, invitations, stores.data, stores.models, cloud.clock),
+            "SuspendDevice": partial(change_fleet.suspend_device, fleet),
+            "ResumeDevice": partial(change_fleet.resume_device, fleet, self.tickets),
+            "RevokeDevice": partial(change_fleet.revoke_device, fleet),
+            "SuspendSite": partial(change_fleet.suspend_site, fleet, self.waiting),
+            "ResumeSite": partial(change_fleet.resume_site, fleet, self.waiting),
+            "RevokeSite": partial(change_fleet.revoke_site, fleet, self.waiting),
+        }
+
+    def routes(self) -> dict[str, Route]:
+        """Return the routes by their keys."""
+        return {ROUTES[name].key: route for name, route in self.named().items()}
+
+    def play(self, event: dict[str, Any]) -> Answer:
+        answer = serve_routes(**self.named())(event, FakeContext())
+        return Answer(answer["statusCode"], answer["headers"], answer.get("body", ""))
+
+    def ask(self, method: str, path: str, body: object = None, claims: dict[str, str] = OPERATOR) -> Answer:
+        sent = b"" if body is None else json.dumps(body).encode()
+        return self.play(event_of(method, path, {"content-type": "application/json"}, sent, claims))
+
+    def add_device(self, name: str, device: str, *, is_site: bool = False) -> DeviceRow:
+        row = DeviceRow(device=device, name=name, public_key="key", enrolled_at=JOINED, is_site=is_site)
+        self.cloud.devices.add_device(row)
+        return row
+
+    def add_site(self, name: str) -> SiteRow:
+        device = self.add_device(name, f"key-{name}", is_site=True).device
+        row = SiteRow(name=name, device=device, account=None, tasks=("toy",), wake=None, joined_at=JOINED)
+        return self.sites.change_site(name, lambda _: row)
+
+    def for_golden_events(self) -> "Console":
+        """Add what the events of tests/events/routes name."""
+        self.world.start(rounds=1)
+        self.world.play(1)
+        self.cloud.roll_out(1)
+        self.cloud.roll_out(2)
+        self.add_device("porch", "0" * 32)
+        self.add_site("north")
+        name = "objects-20260101-000000-0a1b2c3d"
+        promotion = VersionPromotion(id=name, task="objects", version=1, endpoint=ENDPOINT, before=None)
+        self.executions.start(name, promotion.model_dump_json())
+        return self
+
+
+#: The names of these routes.
+NAMES = tuple(Console().named())

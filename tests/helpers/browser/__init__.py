@@ -1,0 +1,1 @@
+"""Page objects, and the web app that a browser opens."""

@@ -1,0 +1,43 @@
+"""The published web app, and the settings of the browser that opens it."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import pytest
+
+from edgetrain.cli.browser import PROGRAMS, find_browser
+from tests.helpers.browser.page import TestedPage
+from tests.helpers.cloud.session import DeployedApi
+
+#: A generous timeout, because the machine may be busy.
+PATIENCE_MS = 90_000
+
+DESKTOP = {"width": 1280, "height": 800}
+PHONE = {"width": 360, "height": 740}
+SCREENS = {"desktop": {"viewport": DESKTOP}, "phone": {"viewport": PHONE, "device_scale_factor": 2, "is_mobile": True}}
+PASSWORD = "Correct-horse-battery-1"
+#: Key of the page's tokens in the tab's session storage.
+TOKENS = "edgetrain.tokens"
+
+Open = Callable[..., TestedPage]
+
+
+@dataclass(frozen=True)
+class Site:
+    """The published web app and its users, all with `PASSWORD`: `person`, `reviewer`, who may review, `admin`, who may start and
+    stop runs, and `operator`, who may also release models and manage devices and sites.
+    """
+
+    api: DeployedApi
+    url: str
+    person: str
+    reviewer: str = "rosa"
+    admin: str = "noor"
+    operator: str = "otto"
+
+
+@pytest.fixture(scope="session")
+def program() -> str:
+    found = find_browser()
+    assert found is not None, f"the tests of the web app need a browser: none of {', '.join(PROGRAMS)} is on the PATH"
+    return found

@@ -1,0 +1,1 @@
+"""An embedded cloud with the deployed application, and its users."""

@@ -1,0 +1,98 @@
+"""The same examples in every format that Edgetrain reads."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+from PIL import Image
+
+from edgetrain.contracts import TensorSpec
+from edgetrain.tables import Columns, Number
+from edgetrain.tasks.base import Task
+from edgetrain.tasks.registry import get_task
+from tests.helpers.fakes import box_sets
+from tests.helpers.fakes.tasks import edited
+
+LABELS = ("bus", "train")
+COLUMNS = Columns(Number("a"), Number("b"))
+ROWS = edited(LABELS, x=TensorSpec(name="x", shape=(2,)))
+TABLE = ROWS.changed(columns=COLUMNS, preprocessing={"table_columns": COLUMNS.to_json()})
+PICTURES = edited(LABELS, x=TensorSpec(name="x", shape=(4, 4, 3)))
+DETECTOR = get_task("detection").with_labels(LABELS)
+#: Example `n` begins with the number `10 n` and has the class `n % 2`.
+EXPECTED = [(10 * n, n % 2) for n in range(12)]
+#: The place of a file, and its examples.
+FILES = {"north": range(4), "south/2024": range(4, 7), "south/2025/may": range(7, 12)}
+
+
+def picture(path, n):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    Image.new("RGB", (40, 20), (10 * n,) * 3).save(path)
+
+
+def arrays(folder):
+    for name, numbers in FILES.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        np.savez(folder / name, x=[[10 * n, 1] for n in numbers], y=[n % 2 for n in numbers])
+    box_sets.write_files(folder, {"index.csv": "file,rows\nnorth,4\n"})
+
+
+def tables(folder, files=FILES):
+    for (name, numbers), order in zip(files.items(), ("b,label,a", "a,b,label", "label,b,a"), strict=False):
+        rows = [{"a": 10 * n, "b": 0.5, "label": LABELS[n % 2]} for n in numbers]
+        lines = [order, *(",".join(str(row[column]) for column in order.split(",")) for row in rows)]
+        box_sets.write_files(folder, {f"{name}.csv": "\n".join(lines)})
+    picture(folder / "plots" / "a.png", 0)
+    np.savez(folder / "means.npz", mean=[1.0])
+
+
+def classes(folder):
+    for n in range(12):
+        picture(folder / LABELS[n % 2] / ("", "monday")[n > 7] / f"{n}.png", n)
+    box_sets.write_files(folder, {"index.csv": "file,day\n0.png,1\n"})
+
+
+def boxes(form):
+    def write(folder):
+        files, images, things = {}, [], []
+        for n in range(12):
+            name = f"{('north', 'south', 'south/may')[n // 4]}/{n}"
+            picture(folder / f"{name}.png", n)
+            corners = "<xmin>10</xmin><ymin>5</ymin><xmax>30</xmax><ymax>15</ymax>"
+            if form == "voc":
+                files[f"{name}.xml"] = box_sets.voc(box_sets.thing(LABELS[n % 2], corners), size=(40, 20))
+            if form == "yolo":
+                files |= {f"{name}.txt": f"{n % 2} 0.5 0.5 0.5 0.5", "classes.txt": "\n".join(LABELS)}
+            images.append({"id": n, "file_name": f"{name}.png", "width": 40, "height": 20})
+            things.append({"id": n, "image_id": n, "category_id": n % 2, "bbox": [10, 5, 20, 10]})
+        kinds = [{"id": at, "name": name} for at, name in enumerate(LABELS)]
+        coco = {"boxes.json": json.dumps({"images": images, "annotations": things, "categories": kinds})}
+        box_sets.write_files(folder, files or coco)
+
+    return write
+
+
+@dataclass(frozen=True)
+class Kind:
+    format: str
+    task: Task
+    write: Callable[[Path], None]
+    clients: int | None = None
+
+
+KINDS = {
+    "arrays": Kind("npz", ROWS, arrays),
+    "tables": Kind("csv", TABLE, tables),
+    "one table": Kind("csv", TABLE, lambda folder: tables(folder, {"2025/all": range(12)})),
+    "classes": Kind("images", PICTURES, classes, clients=2),
+    **{form: Kind(form, DETECTOR, boxes(form)) for form in ("coco", "voc", "yolo")},
+}
+
+
+def pairs(*parts):
+    """Return the first number and the class of each example; an image's class is that of its first box."""
+    return sorted(
+        (round(float(one.flat[0])), int(np.ravel(label)[0])) for x, y in parts for one, label in zip(x, y, strict=True)
+    )

@@ -1,0 +1,1 @@
+"""Devices with fake deployments."""

@@ -1,0 +1,93 @@
+"""A device in a folder, and its deployment: one that detects objects, and one that trains."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from edgetrain.device.api import DeviceApi
+from edgetrain.device.choice import Choice
+from edgetrain.device.data import DataFolder
+from edgetrain.device.device import Device
+from edgetrain.device.disk import Disk
+from edgetrain.device.enrolling import join
+from edgetrain.device.identity import read_identity
+from edgetrain.device.models import Models
+from edgetrain.device.queue import Queue
+from edgetrain.device.terms import Terms, terms_of_options
+from edgetrain.device.training import Trainer
+from tests.helpers.fakes.devices import API, Deployment, load
+from tests.helpers.fakes.programs import ToyProgram
+from tests.helpers.fakes.rounds import OpenDeployment
+
+X = np.random.default_rng(3).standard_normal((9, 3)).astype(np.float32)
+Y = (X.sum(1) > 0).astype(np.int32)
+
+
+@dataclass
+class Machine:
+    """An enrolled device. `start` simulates the start of its program."""
+
+    folder: Path
+    cloud: Deployment
+    messages: list[str] = field(default_factory=list)
+
+    def start(
+        self, *, disk: Disk | None = None, clock: Callable[[], float] | None = None, send: str | None = "all"
+    ) -> Device:
+        identity, key = read_identity(self.folder)
+        now = clock or (lambda: self.cloud.now)
+        disk = disk or Disk()
+        return Device(
+            task="objects",
+            api=DeviceApi(identity, key, self.cloud, clock=now),
+            models=Models(self.folder / "objects", "objects", identity.publisher, load, disk),
+            queue=Queue(self.folder / "queue", disk),
+            choice=Choice.of(send),
+            say=self.messages.append,
+            clock=now,
+        )
+
+
+@dataclass
+class Client:
+    """A device with nine examples in two files, and a clock that advances when it sleeps."""
+
+    folder: Path
+    cloud: OpenDeployment = field(default_factory=OpenDeployment)
+    program: ToyProgram = field(default_factory=ToyProgram)
+    now: float = 0.0
+
+    def __post_init__(self) -> None:
+        join(self.folder / "device", API, self.cloud.code(), self.cloud, Disk())
+        identity, key = read_identity(self.folder / "device")
+        self.api = DeviceApi(identity, key, self.cloud, clock=lambda: self.cloud.now)
+        self.put(a=(X[:5], Y[:5]), b=(X[5:], Y[5:]))
+        self.loaded: list[bytes] = []
+        self.said: list[str] = []
+
+    def put(self, **files: tuple[Any, Any]) -> None:
+        (self.folder / "data").mkdir(exist_ok=True)
+        for name, (x, y) in files.items():
+            np.savez(self.folder / "data" / f"{name}.npz", x=x, y=y)
+
+    def start(self, terms: Terms | None = None, **options: Any) -> Trainer:
+        """Start with a policy's `terms`, or with the command's `options`."""
+        terms, folder = terms or terms_of_options("toy", **options), self.folder / "device"
+        data = DataFolder(self.folder / "data", self.said.append, terms.rules.read)
+        return Trainer(self.api, data, terms, self._load, folder=folder, clock=lambda: self.now, sleep=self._sleep)
+
+    @property
+    def own(self) -> Path:
+        """The folder of the task."""
+        return self.folder / "device" / "training" / "toy"
+
+    def _load(self, body: bytes, spec: Any, *_: Any) -> Any:
+        self.loaded.append(body)
+        self.program.spec = spec
+        return self.program
+
+    def _sleep(self, seconds: float) -> None:
+        self.now += seconds

@@ -1,0 +1,63 @@
+"""A small trainer, its simulation, and graphs for its `export`."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import onnx
+from onnx import helper, numpy_helper
+
+import edgetrain
+from edgetrain.sdk.reporter import Notes
+from edgetrain.sdk.session import Session
+from edgetrain.sdk.simulation.clients import folder_stores
+from edgetrain.sdk.simulation.simulate import federation_of
+from edgetrain.stores.memory_state_table import MemoryStateTable
+
+TRAINER = """import numpy as np
+example_shape, labels = (3,), ["no", "yes"]
+def initial_weights():
+    return {"kernel": np.eye(3, 2), "count": np.array(0), "mask": np.array([True, False]), "half": np.ones(1, "f2")}
+def train(weights, x, y):
+    return weights | {"kernel": weights["kernel"] + [0, 0.25], "count": weights["count"] + 3}
+def evaluate(weights, x, y):
+    return {"loss": 1.0, "accuracy": 0.5}
+"""
+ONNX_EXPORT = """def export(weights, folder):
+    from tests.helpers.fakes.trainers import write_graph
+    write_graph(folder, ["batch", 3], [("MatMul", weights["kernel"])])
+"""
+X, Y = np.random.default_rng(0).random((30, 3)), np.arange(30) % 2
+
+
+def simulated(folder: Path, source: str, **options) -> edgetrain.Result:
+    (folder / "toy.py").write_text(source)
+    data = {"a": (X[:10], Y[:10]), "b": (X[10:20], Y[10:20])}
+    options |= {"rounds": 2, "processes": 1, "progress": False, "folder": folder / "run"}
+    return edgetrain.simulate(folder / "toy.py", data=data, test=(X[20:], Y[20:]), **options)
+
+
+def session_of(folder: Path, notes: list[str]) -> Session:
+    """Return a session whose deployment has the versions that a simulation has published."""
+    session = Session(lambda: None, Notes(notes.append))
+    session.federation = federation_of(folder_stores(folder / "run", MemoryStateTable(), is_private=False))
+    return session
+
+
+def write_graph(
+    folder: Path, sides: Sequence, steps: Sequence, output: str = "logits", kind: int = onnx.TensorProto.FLOAT
+) -> Path:
+    """Write a `model.onnx` with external data. A step is an operator's name, or a tuple of it, a constant or None, and attributes."""
+    nodes, constants, last = [], [], "x"
+    for at, step in enumerate(steps):
+        operator, constant, attributes = (*step, {})[:3] if isinstance(step, tuple) else (step, None, {})
+        inputs = [last] if constant is None else [last, f"constant{at}"][:: -1 if operator == "Gather" else 1]
+        if constant is not None:
+            constants.append(numpy_helper.from_array(np.float32(constant), f"constant{at}"))
+        last = output if at == len(steps) - 1 else f"step{at}"
+        nodes.append(helper.make_node(operator, inputs, [last], **attributes))
+    given = helper.make_tensor_value_info("x", kind, sides)
+    graph = helper.make_graph(nodes, "graph", [given], [onnx.ValueInfoProto(name=output)], constants)
+    model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 17)], ir_version=8)
+    onnx.save(model, file := folder / "model.onnx", save_as_external_data=True, location="numbers", size_threshold=0)
+    return file

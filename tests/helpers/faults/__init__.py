@@ -1,0 +1,1 @@
+"""An embedded cloud that injects faults."""

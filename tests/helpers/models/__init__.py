@@ -1,0 +1,1 @@
+"""Keras models. These modules import TensorFlow."""

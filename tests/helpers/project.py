@@ -1,0 +1,15 @@
+"""The files of this project."""
+
+import subprocess
+from pathlib import Path
+
+#: The packages of the product.
+OURS = ("edgetrain", "lambdas", "localcloud", "stacks", "training_jobs")
+ROOT = Path(__file__).parents[2]
+
+
+def tracked_files() -> list[Path]:
+    """Return the files that git tracks or would track."""
+    command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "-z"]
+    names = subprocess.run(command, cwd=ROOT, check=True, capture_output=True).stdout.decode().split("\0")
+    return [Path(name) for name in sorted(set(names)) if name and (ROOT / name).is_file()]

@@ -1,0 +1,1 @@
+"""Runs and trainings for reports, and a reader of their pages."""

@@ -1,0 +1,43 @@
+"""Let the toy task have a frozen model, or be a detector."""
+
+import hashlib
+
+from edgetrain import keys
+from edgetrain.contracts import DataIndex, FileEntry, RunRecord
+from edgetrain.federated import weights
+from edgetrain.rounds import promote_result as step
+from edgetrain.runtime.frozen import Measured
+from edgetrain.stores.base import read_record
+from tests.helpers.fakes.echoes import detections
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import Federation
+
+
+def scoring(value):
+    return lambda *_: None if value is None else Measured({SPEC.metrics[0]: value}, {})
+
+
+def as_if_frozen(patch) -> None:
+    patch.setattr("edgetrain.checks.run.check_combinations", lambda _: None)
+    patch.setattr("edgetrain.checks.client_settings.check_combinations", lambda _: None)
+    patch.setattr(step, "load_tested", lambda *_: None)
+    patch.setattr(step, "unusable", lambda _: None)
+    patch.setattr(step, "measure", scoring(0.8))
+
+
+TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)
+
+
+def as_detector(world: Federation, run: RunRecord) -> None:
+    """Give the toy task the images of a detector whose answers are its input."""
+    _, x, y = detections()
+
+    def put(key: str, rows: slice) -> FileEntry:
+        body = weights.encode({"x": x[rows], "y": y[rows]})
+        world.stores.data.put(key, body)
+        return FileEntry(name="", key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))
+
+    index = read_record(world.stores.data, run.index_key, DataIndex)
+    clients = tuple(one.model_copy(update={"sha256": put(one.key, TRAINING).sha256}) for one in index.clients)
+    changes = {"test": put(index.test.key, TEST), "validation": put(keys.validation_data("toy", "d1"), VALIDATION)}
+    world.stores.indexes[run.index_key] = index.model_copy(update={"clients": clients, **changes})

@@ -1,0 +1,1 @@
+"""An operator and its sites in this process."""

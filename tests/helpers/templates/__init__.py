@@ -1,0 +1,1 @@
+"""Synthesise and read templates."""

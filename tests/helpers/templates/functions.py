@@ -1,0 +1,123 @@
+"""The deployed functions, with the sizes, layers and variables that they must have."""
+
+#: These functions add to the record of changes, and cannot read it.
+RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel"}
+RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport"}
+
+
+#: State -> whether it runs training programs.
+FUNCTIONS = {
+    "StartRun": False,
+    "ReservePrivacy": False,
+    "SelectClients": False,
+    "InviteDevices": False,
+    "TrainClient": True,
+    "SealRound": False,
+    "AggregateTile": False,
+    "CloseRound": False,
+    "EvaluateModel": True,
+    "PublishModel": True,
+    "PromoteResult": True,
+    "FailRun": False,
+    "WriteReport": False,
+}
+#: State of central training -> whether it runs models, and its variables in addition to the stores.
+SERVED = (
+    '{"objects":"${ObjectsServerlessEndpoint.EndpointName}","detection":"${DetectionServerlessEndpoint.EndpointName}"}'
+)
+CENTRAL_FUNCTIONS = {
+    "StartTraining": (
+        False,
+        {"TRAINING_IMAGE", "TRAINING_ROLE_ARN", "TRAINING_INSTANCE_TYPE", "TRAINING_GPUS"},
+    ),
+    "ScoreModel": (True, set()),
+    "RegisterModel": (False, set()),
+    "PromoteModel": (False, {"ENDPOINTS", "SHARED_ENDPOINT"}),
+    "RejectModel": (False, set()),
+    "FailTraining": (False, set()),
+    "WriteTrainingReport": (False, set()),
+}
+STATE_TABLE = {"DATA_BUCKET": "${DataBucket}", "LEDGER_TABLE": "${LedgerTable}"}
+ROUNDS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
+MACHINE = {"STATE_MACHINE_ARN": "${StateMachineArn}"}
+WATCHING = {"LEDGER_TABLE": "${LedgerTable}", **MACHINE}
+FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
+#: Route -> whether it reads images, and its variables in addition to its name and log level.
+ROUTES = {
+    "MakePredictions": (False, {"ENDPOINTS": SERVED, "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}"}),
+    "DetectObjects": (
+        True,
+        {
+            "ENDPOINTS": SERVED,
+            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
+            "PICTURES_BUCKET": "${DataBucket}",
+        },
+    ),
+    "SendFeedback": (True, {"MODELS_BUCKET": "${ModelsBucket}", **STATE_TABLE}),
+    "ListFeedback": (False, STATE_TABLE),
+    "GetFeedback": (False, STATE_TABLE),
+    "ReviewFeedback": (False, STATE_TABLE),
+    "ListRuns": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
+    "GetRun": (False, {"RUNS_BUCKET": "${RunsBucket}", **WATCHING}),
+    "LaunchRun": (False, {"RUNS_BUCKET": "${RunsBucket}", "MODELS_BUCKET": "${ModelsBucket}", **WATCHING}),
+    "StopRun": (False, WATCHING),
+    "GetLabels": (
+        False,
+        {
+            "MODELS_BUCKET": "${ModelsBucket}",
+            "FIRST_VERSIONS": '{"objects": 1, "detection": null}',
+            "FIRST_LABELS": '[{"task": "objects", "version": 1, "labels": ["cat", "cup"], "min_score": 0.4}]',
+        },
+    ),
+    "GetLatestModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "ListModelVersions": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "DownloadModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "ListTasks": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "GetNextTask": (False, ROUNDS),
+    "AddHeartbeat": (False, ROUNDS),
+    "AddUpdate": (False, ROUNDS),
+    "EnrolDevice": (False, STATE_TABLE),
+    "GetDeviceModel": (False, {"MODELS_BUCKET": "${ModelsBucket}", **STATE_TABLE}),
+    "AddDeviceReport": (False, STATE_TABLE),
+    "AddDeviceFeedback": (True, {"MODELS_BUCKET": "${ModelsBucket}", **STATE_TABLE}),
+    "GetSiteWork": (False, ROUNDS),
+    "AddSiteAnswer": (False, ROUNDS),
+    "DeclareSite": (False, STATE_TABLE),
+    "RemoveSite": (False, STATE_TABLE),
+    "AuthoriseDevice": (False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
+    "GetOpenapi": (False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
+    "GetRunDetails": (False, ROUNDS | STATE_TABLE),
+    "WriteRunReport": (False, {**ROUNDS, **STATE_TABLE, "STATE_MACHINE_ARN": "${StateMachineArn}"}),
+    "ListTrainings": (False, {"RUNS_BUCKET": "${RunsBucket}"}),
+    "PlanRun": (
+        False,
+        {**ROUNDS, **STATE_TABLE, "CLIENT_MEMORY_MB": "1769", "SERVER_MEMORY_MB": "1769"},
+    ),
+    "ListModels": (
+        False,
+        {**FLEET, "FIRST_VERSIONS": '{"objects": 1, "detection": null}', "API_ROLLOUTS": "yes"},
+    ),
+    "StartPromotion": (
+        False,
+        {
+            "MODELS_BUCKET": "${ModelsBucket}",
+            "ENDPOINTS": SERVED,
+            "SHARED_ENDPOINT": "${SharedServerlessEndpoint.EndpointName}",
+            "STATE_MACHINE_ARN": "${PromotionMachine}",
+        },
+    ),
+    "RollOutModel": (False, {**FLEET, "PUBLISHER_KEY": "${PublisherKey}", "API_ROLLOUTS": "yes"}),
+    "ListFleet": (False, FLEET),
+    "ListChanges": (False, {"LEDGER_TABLE": "${LedgerTable}"}),
+    "ChangeFleet": (False, FLEET),
+    "InviteToFleet": (
+        False,
+        {
+            **ROUNDS,
+            **STATE_TABLE,
+            "PUBLISHER_KEY": "${PublisherKey}",
+            "OPERATOR_ACCOUNT": "${AWS::AccountId}",
+            "API_URL": "https://${HttpApi}.execute-api.${AWS::Region}.amazonaws.com/api",
+        },
+    ),
+}

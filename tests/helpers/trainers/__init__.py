@@ -1,0 +1,1 @@
+"""Owners that run users' trainers."""

@@ -1,0 +1,1 @@
+"""Execute the manual's pages and the notebooks."""

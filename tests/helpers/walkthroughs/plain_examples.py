@@ -1,0 +1,190 @@
+"""Print as JSON where the examples of docs/own_trainer.md#examples end: in a simulation, on two sites, and in a plain loop.
+
+    python -m tests.helpers.walkthroughs.plain_examples TRAINER DATA ROUNDS [TRAINER DATA ROUNDS ...]
+
+DATA has two clients. The plain loops take the examples' networks and readers, and nothing else of Edgetrain.
+"""
+
+import json
+import runpy
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import torch
+from peft import PeftModel
+from safetensors.torch import load_file
+from sklearn.ensemble import HistGradientBoostingClassifier
+from sklearn.metrics import f1_score, log_loss
+from torch.utils.data import DataLoader
+from transformers import AutoModelForCausalLM
+
+import edgetrain
+from edgetrain.sdk.cloud.accounts import start_account
+from edgetrain.sdk.deployment import Deployment
+from edgetrain.sdk.reporter import SILENT
+from edgetrain.sdk.sites.owner import new_site, open_site
+from tests.helpers.cloud.session import Cloud, deployed_cloud, say
+from tests.helpers.fakes.site_data import is_held_out
+
+EDGETRAIN, ACCOUNT, SEED = (sys.executable, "-m", "edgetrain"), "131334345757", 1
+
+
+def averaged(net, clients: list, rounds: int, step) -> None:
+    """Train `net` by FedAvg. `step(data)` trains it on one client's data."""
+    learned = [one for one in net.parameters() if one.requires_grad]
+    for _ in range(rounds):
+        start, mean = torch.nn.utils.parameters_to_vector(learned).detach(), 0.0
+        for data in clients:
+            torch.nn.utils.vector_to_parameters(start.clone(), learned)
+            step(data)
+            mean += torch.nn.utils.parameters_to_vector(learned).detach().double() * len(data) / sum(map(len, clients))
+        torch.nn.utils.vector_to_parameters(mean.float(), learned)
+
+
+def splits_of(example: dict, data: Path) -> list[list]:
+    return [[example["read"](client / split) for client in sorted(data.iterdir())] for split in ("train", "test")]
+
+
+def lora_text(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
+    (clients, tests), net = splits_of(example, data), example["network"]()
+
+    def step(passages: list) -> None:
+        optimizer = torch.optim.AdamW([one for one in net.parameters() if one.requires_grad], lr=0.003)
+        for ids in torch.stack(passages).split(5)[:10]:
+            optimizer.zero_grad()
+            net(ids, labels=ids).loss.backward()
+            optimizer.step()
+
+    @torch.no_grad()
+    def loss_of(model) -> float:
+        return float(np.mean([model(ids[None], labels=ids[None]).loss for own in tests for ids in own]))
+
+    before = loss_of(net)
+    averaged(net, clients, rounds, step)
+    base = AutoModelForCausalLM.from_pretrained("distilbert/distilgpt2")
+    loaded = PeftModel.from_pretrained(base, downloaded / "export")
+    return {"before": {"loss": before}, "plain": {"loss": loss_of(net)}, "downloaded": {"loss": loss_of(loaded)}}
+
+
+def unet(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
+    (clients, tests), net = splits_of(example, data), example["UNet"]()
+
+    def step(pictures) -> None:
+        optimizer = torch.optim.Adam(net.parameters(), lr=0.005)
+        for x, masks in DataLoader(pictures, batch_size=8):
+            optimizer.zero_grad()
+            torch.nn.functional.cross_entropy(net(x), masks).backward()
+            optimizer.step()
+
+    @torch.no_grad()
+    def measured() -> dict:
+        x, masks = next(iter(DataLoader(torch.utils.data.ConcatDataset(tests), batch_size=10_000)))
+        logits = net(x)
+        loss = float(torch.nn.functional.cross_entropy(logits, masks))
+        return {"loss": loss, "dice": f1_score(masks.ravel(), logits.argmax(1).ravel())}
+
+    found = {"before": measured()}
+    averaged(net, clients, rounds, step)
+    found["plain"] = measured()
+    net.load_state_dict(load_file(downloaded / "state_dict.safetensors"))
+    return found | {"downloaded": measured()}
+
+
+def rows_of(example: dict, data: Path) -> tuple[dict, tuple]:
+    """Return the rows that each site trains on, and the test rows of both."""
+    clients, tests = {}, []
+    for file in sorted(data.glob("*/*.csv")):
+        table = pd.read_csv(file)
+        x = np.float32(table[list(example["columns"].names)])
+        y = table[example["label_column"]].map(example["labels"].index).to_numpy()
+        held = np.array([is_held_out(row) for row in x])
+        clients[file.parent.name] = x[~held], y[~held]
+        tests.append((x[held], y[held]))
+    return clients, pooled(tests)
+
+
+def pooled(parts) -> tuple:
+    return tuple(map(np.concatenate, zip(*parts, strict=True)))
+
+
+def trees(example: dict, data: Path, rounds: int, downloaded: Path) -> dict:
+    def measured(chances: np.ndarray) -> dict:
+        return {"loss": log_loss(test_y, chances), "accuracy": float(np.mean(chances.argmax(1) == test_y))}
+
+    clients, (test_x, test_y) = rows_of(example, data)
+    (x, y), weights = pooled(clients.values()), example["initial_weights"]()
+    found = {"before": measured(example["predict"](weights, test_x))}
+    for _ in range(rounds):  # on the rows of both clients together
+        weights = example["train"](weights, x, y)
+    stored = {name: tensor.numpy() for name, tensor in load_file(downloaded / "state_dict.safetensors").items()}
+    return found | {
+        "plain": measured(example["predict"](weights, test_x)),
+        "downloaded": measured(example["predict"](stored, test_x)),
+        "scikit-learn": measured(HistGradientBoostingClassifier(random_state=0).fit(x, y).predict_proba(test_x)),
+    }
+
+
+@contextmanager
+def two_sites(cloud: Cloud, file: Path, data: Path, place: Path) -> Iterator[list[str]]:
+    """Yield the names of a site with jobs, which has the first client's files, and of a server with the second's."""
+    operator, (first, second) = Deployment(lambda: cloud.connection, SILENT), sorted(data.iterdir())
+    name = file.stem.replace("_", "-")
+    account = f"{ACCOUNT[:-2]}{len(name):02}"
+    s3 = start_account(cloud.data_dir, account, region="us-east-1").client("s3")
+    s3.create_bucket(Bucket=f"data-{name}")
+    for path in filter(Path.is_file, first.rglob("*")):
+        s3.upload_file(str(path), f"data-{name}", f"own/{path.relative_to(first)}")
+    sites = {
+        f"{name}-a": (account, f"s3://data-{name}/own/", 'instance_type = "ml.m5.large"\n'),
+        f"{name}-b": (None, second, ""),
+    }
+    for site_name, (owner, where, settings) in sites.items():
+        policy, invitation = place / site_name / "site.toml", {"task": file, "account": owner, "server": not owner}
+        new_site(operator.sites.invite(site_name, **invitation), where, policy, progress=False)
+        policy.write_text(settings + policy.read_text().replace("# trainers", 'order = "seed"\ntrainers'))
+        site = open_site(policy, data_dir=cloud.data_dir, progress=False)
+        if owner:
+            site.deploy()
+        site.join()
+    server = subprocess.Popen([*EDGETRAIN, "site", "serve"], cwd=place / f"{name}-b", stdout=sys.stderr)
+    try:
+        yield list(sites)
+    finally:
+        server.kill()
+        server.wait()
+
+
+def compared(cloud: Cloud, file: Path, data: Path, rounds: int, place: Path) -> dict:
+    options = {"rounds": rounds, "secure_aggregation": True}
+    example = runpy.run_path(str(file))
+    if "read" in example:
+        options, given = options | {"client": {"shuffle": False}, "initial_seed": SEED}, {"data": data}
+    else:
+        given = dict(zip(("data", "test"), rows_of(example, data), strict=True))
+    results = {"simulation": edgetrain.simulate(file, **given, **options)}
+    with two_sites(cloud, file, data, place) as sites:
+        results["sites"] = Deployment(lambda: cloud.connection, SILENT).federate(file, sites=sites, **options).wait()
+    download = ("models", "download", file, "--out", place / file.stem, "--data-dir", cloud.data_dir)
+    subprocess.run([*EDGETRAIN, *download], check=True, stdout=sys.stderr)
+    torch.manual_seed(SEED)
+    found = {"lora_text": lora_text, "unet": unet, "trees": trees}[file.stem](example, data, rounds, place / file.stem)
+    return found | {way: {name: result.history[name][-1] for name in found["plain"]} for way, result in results.items()}
+
+
+def main(words: list[str]) -> None:
+    found = {}
+    with tempfile.TemporaryDirectory() as folder, deployed_cloud(Path(folder, "cloud")) as cloud:
+        for file, data, rounds in zip(words[::3], words[1::3], words[2::3], strict=True):
+            found[file] = compared(cloud, Path(file).absolute(), Path(data).absolute(), int(rounds), Path(folder))
+            say(json.dumps(found[file]))
+    sys.stdout.write(json.dumps(list(found.values()), indent=1))
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

@@ -1,0 +1,3 @@
+from localcloud.tests.helpers.benches import bench, opened
+
+__all__ = ["bench", "opened"]  # fixtures

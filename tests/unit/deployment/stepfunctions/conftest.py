@@ -1,3 +1,0 @@
-from localcloud.tests.unit.stepfunctions.conftest import bench, opened
-
-__all__ = ["bench", "opened"]  # fixtures

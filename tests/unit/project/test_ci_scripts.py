@@ -1,0 +1,59 @@
+"""The scripts in `.ci/` install only what is missing, fail if they cannot, and suit both Linux and macOS."""
+
+import pytest
+
+from tests.helpers.fakes.machine import Done, Machine
+
+GROUPS = ("basics", "arm64", "browsers", "linters")
+INSTALL = "apt-get install -q -y --no-install-recommends"
+
+
+def test_nothing_is_installed_twice(tmp_path):
+    assert Machine(tmp_path).run("install", *GROUPS) == Done(0, "", [])
+
+
+def test_missing_packages_are_installed_together(tmp_path):
+    done = Machine(tmp_path, without=("qemu-aarch64-static", "firefox-esr")).run("install", *GROUPS)
+    assert done == Done(0, "", ["apt-get update -q", f"{INSTALL} qemu-user-static firefox-esr"])
+
+
+def test_a_user_installs_by_sudo(tmp_path):
+    done = Machine(tmp_path, user_id=1000, without=("Xvfb",)).run("install", "browsers")
+    assert done.calls[-1] == f"sudo env DEBIAN_FRONTEND=noninteractive {INSTALL} xvfb"
+
+
+def test_the_linters_come_only_from_conda_forge(tmp_path):
+    (call,) = Machine(tmp_path, without=("actionlint",)).run("install", "linters").calls
+    assert call.endswith("/build/linters --override-channels --channel conda-forge actionlint shellcheck")
+
+
+@pytest.mark.parametrize(
+    ("groups", "without", "message"),
+    [
+        (["arm64"], ("qemu-aarch64-static", "apt-get"), "this system has no apt-get: qemu-user-static"),
+        (["linters"], ("actionlint", "micromamba"), "missing: actionlint. Put each on the PATH, or install micromamba"),
+        (["browsers", "safari"], ("Xvfb",), "there is no group safari"),
+        ([], (), "expected one or more of"),
+    ],
+)
+def test_what_cannot_be_installed_is_named(groups, without, message, tmp_path):
+    done = Machine(tmp_path, without=without).run("install", *groups)
+    assert (done.code, done.calls) == (1, [])
+    assert message in done.errors
+
+
+def test_macos_gets_the_same_targets_but_those_that_need_linux(tmp_path_factory):
+    linux = Machine(tmp_path_factory.mktemp("linux")).run("run", "--all")
+    macos = Machine(tmp_path_factory.mktemp("macos"), "Darwin", without=("apt-get", "chromium", "Xvfb")).run(
+        "run", "--all"
+    )
+    assert (linux.code, macos.code) == (0, 0)
+    on_linux, on_macos = (set(done.calls[-1].split()) for done in (linux, macos))
+    assert on_linux - on_macos == {"--output-sync=target", "test-platforms"}
+    assert on_macos - on_linux == {"platform-posix"}
+
+
+def test_an_unknown_option_runs_nothing(tmp_path):
+    done = Machine(tmp_path).run("run", "--everything")
+    assert (done.code, done.calls) == (2, [])
+    assert "'--everything': expected nothing, or --all" in done.errors

@@ -1,0 +1,108 @@
+"""Each package only imports what its part of an installation provides. Devices have the core installation only."""
+
+import ast
+import sys
+import tomllib
+from importlib.metadata import packages_distributions
+from pathlib import Path
+
+import grimp
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+
+from tests.helpers.project import OURS, ROOT
+
+#: Package or module -> extras that it may use (pyproject.toml). All others may use the core installation only.
+EXTRAS = {
+    "edgetrain.cdk": {"deploy"},
+    "edgetrain.cli": {"plots", "see"},
+    "edgetrain.sdk.models.detr_weights": {"tasks"},
+    "edgetrain.prediction.onnx_model": {"serve"},
+    "edgetrain.sdk.models.exported_onnx": {"tasks"},
+    "edgetrain.sdk.runs.history_plot": {"plots"},
+    "edgetrain.sdk.simulation.processes": {"tasks"},
+    "edgetrain.datasets": {"tasks"},
+    "edgetrain.detection": {"tasks"},
+    "edgetrain.federated": {"privacy"},
+    "edgetrain.lambda_entry": {"local"},
+    "edgetrain.tables.sheets": {"tasks"},
+    "edgetrain.text": {"tasks"},
+    "edgetrain.tasks": {"tasks"},
+    "lambdas": {"local"},
+    "localcloud": {"local"},
+    "stacks": {"deploy"},
+    "training_jobs": {"serve", "tasks"},
+}
+#: These are installed with boto3 and TensorFlow, in the same release.
+BROUGHT = {"botocore", "keras"}
+#: The core installation.
+CORE = set((ROOT / "requirements" / "device.in").read_text().split())
+
+
+def owner_of(module: str) -> str:
+    """Return `edgetrain.api` for `edgetrain.api.http`, and `stacks` for `stacks.edge`. A module in `EXTRAS` is its own owner."""
+    if module in EXTRAS:
+        return module
+    parts = module.split(".")
+    return ".".join(parts[:2]) if parts[0] == "edgetrain" else parts[0]
+
+
+def declared(owner: str) -> set[str]:
+    """Return the distributions of the core installation, and of the extras that `owner` may use."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    extras = [Requirement(text) for name in EXTRAS.get(owner, ()) for text in project["optional-dependencies"][name]]
+    return CORE | {canonicalize_name(one.name) for one in extras if one.marker is None or one.marker.evaluate()}
+
+
+def undeclared(graph: grimp.ImportGraph) -> set[tuple[str, str]]:
+    """Return (package of this project, third-party import) for imports without a declared requirement."""
+    distributions = packages_distributions()
+    known = set(OURS) | BROUGHT | set(sys.stdlib_module_names)
+    found = {
+        (owner_of(module), imported)
+        for module in graph.modules
+        if module.startswith(OURS) and ".tests" not in module
+        for imported in graph.find_modules_directly_imported_by(module)
+        if imported.split(".")[0] not in known
+    }
+    return {
+        (owner, top)
+        for owner, top in found
+        if not declared(owner) & {canonicalize_name(name) for name in distributions.get(top, [])}
+    }
+
+
+def test_imports_are_declared() -> None:
+    graph = grimp.build_graph(*OURS, include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None)
+    assert undeclared(graph) == set()
+    graph.add_import(importer="edgetrain.device.api", imported="moto")
+    graph.add_module("nobody_installed_it", is_squashed=True)
+    graph.add_import(importer="edgetrain.cli.app", imported="nobody_installed_it")
+    assert undeclared(graph) == {("edgetrain.device", "moto"), ("edgetrain.cli", "nobody_installed_it")}
+
+
+def cdk_modules(path: Path) -> set[str]:
+    """Return the CDK's modules that a file imports. Their names are in lower case, unlike those of its classes."""
+    names = []
+    for node in ast.walk(ast.parse(path.read_text())):
+        if isinstance(node, ast.Import):
+            names += [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            names += [f"{node.module}.{alias.name}" for alias in node.names]
+    modules = {".".join(name.split(".")[:2]) for name in names if name.startswith("aws_cdk.")}
+    return {module for module in modules if module.islower()}
+
+
+def test_mypy_reads_the_cdk_modules_that_are_imported() -> None:
+    """mypy skips the CDK's other modules, and would accept any use of them."""
+    settings = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["mypy"]
+    (read,) = [override["module"] for override in settings["overrides"] if "aws_cdk" in override["module"]]
+    checked = [
+        ROOT / "app.py",
+        *(ROOT / "stacks").rglob("*.py"),
+        *(ROOT / "edgetrain" / "cdk").rglob("*.py"),
+        *(ROOT / "localcloud" / "examples").glob("*/*.py"),
+    ]
+    imported = {module for path in checked for module in cdk_modules(path)}
+    assert "aws_cdk.aws_s3" in imported
+    assert imported - set(read) == set(), "add them to pyproject.toml"

@@ -1,0 +1,309 @@
+"""The documentation matches the project: commands can be parsed, links are valid, and help is complete."""
+
+import ast
+import configparser
+import json
+import os
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+import typer
+
+from edgetrain.cli.app import app
+from tests.helpers.project import ROOT, tracked_files
+from tools import commands as commands_page
+from tools.examples import example_files
+
+PAGES = [path for path in tracked_files() if path.suffix == ".md"]
+NOTEBOOKS = [path for path in tracked_files() if path.suffix == ".ipynb"]
+SOURCES = [
+    path
+    for path in tracked_files()
+    if path.suffix in {".py", ".ts", ".html"} and not {"tests", "node_modules"} & set(path.parts)
+]
+ROOT_COMMAND = typer.main.get_command(app)
+#: A placeholder for a reader's own value: RUN, PATH_OF_THIS_CHECKOUT, {name}.
+PLACEHOLDER = re.compile(r"(^|=)(?:[A-Z][A-Z0-9_-]*|\{.*\})$")
+FENCE = re.compile(r"^( *)```(\w*)\n(.*?)^ *```$", re.M | re.S)
+
+
+class Line(NamedTuple):
+    """A command line in a text. In a block it must be complete; in a sentence, arguments may be missing."""
+
+    where: str
+    text: str
+    is_complete: bool
+
+
+# --- command lines
+
+
+def lines_of_page(where: str, text: str) -> Iterator[Line]:
+    for _, kind, block in FENCE.findall(text):
+        if kind in {"", "sh", "bash", "console"}:
+            yield from (Line(where, line.strip().removeprefix("$ "), True) for line in block.splitlines())
+    prose = FENCE.sub("", text)
+    yield from (Line(where, line.strip(), True) for line in re.findall(r"^ {4}(?=edgetrain )(.*)$", prose, re.M))
+    yield from (Line(where, line, False) for line in re.findall(r"`(edgetrain [^`]+)`", prose))
+
+
+def lines_of_source(where: str, text: str) -> Iterator[Line]:
+    texts = list(texts_of_python(text)) if where.endswith(".py") else [text]
+    for part in texts:
+        yield from (Line(where, " ".join(line.split()), False) for line in re.findall(r"`(edgetrain [^`]+)`", part))
+
+
+def texts_of_python(text: str) -> Iterator[str]:
+    """Yield the comments, and each string as it is printed, with {} for inserted values."""
+    yield "\n".join(re.findall(r"#.*", text))
+    inner = set()
+    for node in ast.walk(ast.parse(text)):
+        if isinstance(node, ast.JoinedStr):
+            inner |= set(map(id, node.values))
+            yield "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values)
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in inner:
+            yield node.value
+
+
+def calls(line: str) -> Iterator[list[str]]:
+    """Yield the arguments of each call of `edgetrain` in a line of shell."""
+    for inner in re.findall(r"\$\((edgetrain [^()]+)\)", line):
+        yield from calls(inner)
+    lexer = shlex.shlex(re.sub(r"\$\([^()]*\)", "X", line), posix=True, punctuation_chars=True)
+    lexer.whitespace_split = True
+    try:
+        words = list(lexer)
+    except ValueError:  # a line of prose, or a part of a longer text
+        return
+    simple: list[str] = []
+    for word in [*words, ";"]:
+        if not set(word) <= set("();<>|&"):
+            simple.append(word)
+            continue
+        if simple[:2] == ["sudo", "-u"]:
+            del simple[:3]
+        if simple and simple[0].rpartition("/")[2] == "edgetrain":
+            yield simple[1:]
+        simple = []
+
+
+def complaint(words: list[str], *, is_complete: bool) -> str | None:
+    """Return the error of the command line's own parser for a call, or None. Nothing is executed."""
+    words = [word for word in words if word not in {"--verbose", "...", "…"}]
+    words = [PLACEHOLDER.sub(r"\g<1>1", word) for word in words]
+    command: Any = ROOT_COMMAND
+    while hasattr(command, "commands") and words and not words[0].startswith("-"):
+        if words[0] == "1":
+            return None  # `edgetrain COMMAND`
+        if words[0] not in command.commands:
+            return f"no such command: {words[0]}"
+        command, words = command.commands[words[0]], words[1:]
+    if command is ROOT_COMMAND:
+        return None
+    try:
+        command.make_context("edgetrain", words)
+    except typer.Exit:
+        return None
+    except Exception as error:
+        sentence = error.format_message() if hasattr(error, "format_message") else str(error)
+        lacks = sentence.startswith("Missing ") or sentence.endswith("requires an argument.")
+        return None if lacks and not is_complete else sentence
+    return None
+
+
+def complaints(lines: Iterator[Line]) -> list[str]:
+    return [
+        f"{line.where}: {line.text}: {found}"
+        for line in lines
+        for words in calls(line.text)
+        if (found := complaint(words, is_complete=line.is_complete))
+    ]
+
+
+@pytest.fixture(autouse=True)
+def _no_settings(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("EDGETRAIN_CLOUD", "EDGETRAIN_DATA_DIR"):
+        monkeypatch.delenv(name, raising=False)
+
+
+def test_commands_in_pages_parse() -> None:
+    lines = [line for path in PAGES for line in lines_of_page(str(path), (ROOT / path).read_text())]
+    assert len([words for line in lines for words in calls(line.text)]) > 300
+    assert complaints(iter(lines)) == []
+
+
+def test_commands_in_notebooks_parse() -> None:
+    for path in NOTEBOOKS:
+        cells = json.loads((ROOT / path).read_text())["cells"]
+        assert complaints(line for cell in cells for line in lines_of_page(str(path), "".join(cell["source"]))) == []
+
+
+def test_commands_in_messages_comments_and_the_web_app_parse() -> None:
+    texts = {str(path): (ROOT / path).read_text() for path in SOURCES}
+    lines = [line for where, text in texts.items() if "edgetrain " in text for line in lines_of_source(where, text)]
+    assert len(lines) > 100
+    assert complaints(iter(lines)) == []
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("edgetrain federate --task digits --clients 8", "--clients"),
+        ("echo x | edgetrain feedback list TASK", "unexpected"),
+        ('(eval "$(edgetrain envv)"; python look.py)', "no such command: envv"),
+        ("edgetrain data import", "Missing"),
+        ("edgetrain demo --stay", "--stay"),
+        ("edgetrain demo sea", "no such command: sea"),
+    ],
+)
+def test_a_command_that_does_not_parse_is_found(line: str, expected: str) -> None:
+    (found,) = complaints(iter([Line("page.md", line, True)]))
+    assert expected in found
+
+
+# --- help
+
+
+def test_every_command_and_option_has_help() -> None:
+    without = [
+        " ".join([*path, *getattr(item, "opts", [])])
+        for path, command in commands_page.commands(ROOT_COMMAND)
+        for item in [command, *command.params]
+        if not (item.help or "").strip()
+    ]
+    assert without == []
+
+
+def test_the_page_of_commands_is_current() -> None:
+    assert commands_page.PAGE.read_text() == commands_page.page(), "write it again: make generate"
+
+
+# --- wording
+
+#: Names keep the word: anything in backticks, an option and a header.
+NAME = re.compile(r"`[^`\n]*`|--pictures|X-Picture-Id")
+PICTURE = re.compile(r"\bpictures?\b", re.I)
+#: The keys of OpenAPI and JSON Schema that hold prose. A `title` is made from a field's name.
+PROSE_KEYS = {"description", "summary", "message"}
+#: Texts of the built-in detectors. A stored program has the checksum of its task's source, so these are not edited for a word.
+IN_SOURCES_OF_TASKS = re.compile(
+    "Pictures of any size, scaled to|a camera has few pictures|a few dozen validation pictures"
+)
+REFERENCES = [
+    "docs/openapi.json",
+    "docs/reference/commands.md",
+    "docs/reference/python.md",
+    *(f"docs/reference/{path.name}" for path in sorted((ROOT / "docs/reference").glob("*.schema.json"))),
+]
+
+
+def prose_of_json(value: Any, key: str = "") -> Iterator[str]:
+    if isinstance(value, dict):
+        for name, item in value.items():
+            yield from prose_of_json(item, name)
+    elif isinstance(value, list):
+        for item in value:
+            yield from prose_of_json(item)
+    elif isinstance(value, str) and key in PROSE_KEYS:
+        yield value
+
+
+def lines_with_picture(name: str, text: str) -> list[str]:
+    prose = "\n".join(prose_of_json(json.loads(text))) if name.endswith(".json") else FENCE.sub("", text)
+    return [line for line in prose.splitlines() if PICTURE.search(IN_SOURCES_OF_TASKS.sub("", NAME.sub("", line)))]
+
+
+def test_the_generated_references_say_image_and_not_picture() -> None:
+    found = [(name, line) for name in REFERENCES for line in lines_with_picture(name, (ROOT / name).read_text())]
+    assert found == []
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        (
+            "a.md",
+            "| `--pictures DIR` | Pictures to read. |\n`pictures` are images.",
+            ["| `--pictures DIR` | Pictures to read. |"],
+        ),
+        ("a.md", "The X-Picture-Id, or picture_type.\n```python\npictures: str\n```", []),
+        ("a.json", '{"picture": [{"title": "Picture", "description": "A picture."}]}', ["A picture."]),
+    ],
+)
+def test_the_word_is_found_in_prose_and_not_in_names(name: str, text: str, expected: list[str]) -> None:
+    assert lines_with_picture(name, text) == expected
+
+
+# --- links
+
+
+def anchors(text: str) -> set[str]:
+    """Return the anchors that GitHub generates for a page's headings."""
+    found: dict[str, int] = {}
+    for heading in re.findall(r"^#+ +(.+?) *$", FENCE.sub("", text), re.M):
+        plain = re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", heading).lower()
+        name = re.sub(r"[^\w\- ]", "", plain).replace(" ", "-")
+        found[name] = found.get(name, -1) + 1
+    return {name if not number else f"{name}-{number}" for name, last in found.items() for number in range(last + 1)}
+
+
+def links() -> Iterator[tuple[Path, str]]:
+    for path in [*PAGES, *NOTEBOOKS]:
+        text = (ROOT / path).read_text()
+        if path.suffix == ".ipynb":
+            text = "\n\n".join("".join(cell["source"]) for cell in json.loads(text)["cells"])
+        prose = re.sub(r"`[^`\n]*`", "", FENCE.sub("", text))
+        yield from ((path, target) for target in re.findall(r"\]\(([^)\s]+)\)", prose))
+
+
+def test_links_lead_somewhere() -> None:
+    broken = []
+    for path, target in links():
+        if re.match(r"[a-z]+:", target):
+            continue
+        name, _, anchor = target.partition("#")
+        file = ROOT / path.parent / name if name else ROOT / path
+        if not file.exists() or (anchor and anchor not in anchors(file.read_text())):
+            broken.append(f"{path}: {target}")
+    assert broken == []
+
+
+def test_every_page_can_be_reached_from_the_readme() -> None:
+    targets: dict[Path, set[Path]] = {}
+    for path, target in links():
+        if name := target.partition("#")[0]:
+            targets.setdefault(path, set()).add(Path(os.path.normpath(path.parent / name)))
+    reached, ahead = {Path("README.md")}, [Path("README.md")]
+    while ahead:
+        new = targets.get(ahead.pop(), set()) - reached
+        reached |= new
+        ahead += new
+    assert {*PAGES, *NOTEBOOKS} - reached == set()
+
+
+def test_pages_that_the_code_names_exist() -> None:
+    missing = [
+        f"{path}: {name}"
+        for path in SOURCES
+        for name in re.findall(r"(?<![\w/.-])docs/[\w/-]+\.(?:md|json|png)", (ROOT / path).read_text())
+        if not (ROOT / name).exists()
+    ]
+    assert missing == []
+
+
+def test_the_examples_are_the_tutorials_files() -> None:
+    files = example_files()
+    assert len(files) > 10
+    assert [path for path, text in files.items() if path.read_text() != text] == [], "run: make generate"
+
+
+def test_the_architecture_has_the_order_of_the_import_rules() -> None:
+    rules = configparser.ConfigParser()
+    rules.read(ROOT / ".importlinter")
+    layers = [line.split(" | ") for line in rules["importlinter:contract:layers"]["layers"].strip().splitlines()]
+    rows = (ROOT / "docs" / "architecture.md").read_text().partition("**`edgetrain/`** | |\n")[2].partition("| **")[0]
+    assert [re.findall(r"`(\w+)", row.split("|")[1]) for row in rows.splitlines()] == layers[1:]
