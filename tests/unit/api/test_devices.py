@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import math
 import uuid
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -18,6 +19,7 @@ from edgetrain.device.api import DeviceApi
 from edgetrain.device.http import Answer
 from edgetrain.device.identity import Identity
 from edgetrain.fleet.codes import secret_of
+from edgetrain.fleet.rollouts import is_chosen
 from edgetrain.fleet.tokens import new_token, read_token
 from edgetrain.lambda_entry.route_entry import serve_authoriser
 from edgetrain.support.p256 import PrivateKey, new_key, public_pem
@@ -210,6 +212,54 @@ def test_a_roll_out_halts_after_enough_devices_failed(cloud: Deployment):
     assert cloud.devices.rollout("objects").state == "HALTED"
     names = [measure.name for measure in cloud.measures.take()]
     assert names.count("AddDeviceReportHalted") == 1
+
+
+def test_failures_of_an_earlier_roll_out_of_the_version_do_not_halt_the_current_one(cloud: Deployment):
+    device = enrolled(cloud)
+    first, second = cloud.publish(1), cloud.publish(2)
+    for manifest in (second, first, second):
+        cloud.rollouts.roll_out(manifest, 100)
+    report(cloud, device, **failure(sequence=1))
+    assert cloud.devices.rollout("objects").state == "ROLLING"
+    report(cloud, device, **failure(sequence=3))
+    assert cloud.devices.rollout("objects").state == "HALTED"
+
+
+def model_for(cloud: Deployment, who: tuple[Enrolment, PrivateKey], etag: str = "") -> Answer:
+    token = new_token(who[1], who[0].device, who[0].audience, cloud.now)
+    headers = {"Authorization": f"Bearer {token}", "If-None-Match": etag}
+    return cloud.request("GET", f"{API}/device/models/objects", headers, None)
+
+
+def test_a_partial_roll_out_reaches_and_counts_only_the_chosen_devices(cloud: Deployment):
+    fleet = [enrolled(cloud, f"device{number}") for number in range(60)]
+    cloud.roll_out(1)
+    cloud.roll_out(2, percent=40)
+    rollout = cloud.devices.rollout("objects")
+    chosen = [is_chosen(rollout.ordered, 40, enrolment.device) for enrolment, _ in fleet]
+    assert [json.loads(model_for(cloud, who).body)["version"] for who in fleet] == [1 + one for one in chosen]
+    assert (rollout.chosen, rollout.halts_at) == (sum(chosen), math.ceil(sum(chosen) / 20))
+
+
+def test_a_device_that_polls_with_its_etag_returns_from_a_halted_version(cloud: Deployment):
+    failing, other = enrolled(cloud), enrolled(cloud, "yard")
+    cloud.roll_out(1)
+    cloud.roll_out(2)
+    etag = model_for(cloud, other).headers["etag"]
+    assert model_for(cloud, other, etag).status == 304
+    report(cloud, failing, **failure())
+    answer = model_for(cloud, other, etag)
+    assert answer.status == 200
+    assert json.loads(answer.body)["version"] == 1
+
+
+def test_a_halted_version_is_not_what_the_next_roll_out_falls_back_to(cloud: Deployment):
+    device = enrolled(cloud)
+    cloud.roll_out(1)
+    cloud.roll_out(2)
+    report(cloud, device, **failure())
+    cloud.roll_out(3, percent=10)
+    assert cloud.devices.rollout("objects").ordered.previous == 1
 
 
 def test_a_report_counts_stalled_roll_outs(cloud: Deployment):

@@ -7,6 +7,8 @@ import pytest
 from edgetrain.api.messages import FeedbackList, FeedbackReceipt, FeedbackShown
 from edgetrain.api.pictures.send_feedback import add_feedback, correction_of
 from edgetrain.contracts import Feedback
+from edgetrain.contracts.run_input import ADMINS
+from edgetrain.contracts.scopes import OPERATORS
 from tests.helpers.api.bad_requests import DETECTIONS, JSON, b64, feedback, picture, sent
 from tests.helpers.api.gateway import NOW, Answer, Api
 from tests.helpers.fakes.pictures import exif, jpeg, png
@@ -179,6 +181,7 @@ def test_a_reviewers_boxes_are_checked_as_everybodys(api: Api) -> None:
         (REVIEWER, 200),
         ({"scope": "edgetrain/contribute", "cognito:groups": "[reviewers]"}, 200),
         ({"scope": "edgetrain/contribute"}, 403),
+        ({"scope": "edgetrain/contribute", "cognito:groups": f"[{ADMINS} {OPERATORS}]"}, 403),
         ({"scope": "edgetrain/contribute edgetrain/administer"}, 403),
         ({"scope": "edgetrain/contribute", "cognito:groups": "[not-reviewers reviewers-too]"}, 403),
         ({"scope": "edgetrain/contribute", "username": "reviewers"}, 403),

@@ -2,10 +2,13 @@
 
 from dataclasses import fields, replace
 
+import pytest
+
 from edgetrain.contracts import Refusal
+from edgetrain.history.facts import Participation
 from edgetrain.history.public import PublicHistory
 from edgetrain.history.reading import read_facts
-from edgetrain.history.redaction import redact_round, redact_summary
+from edgetrain.history.redaction import redact_round, redact_run, redact_summary
 from edgetrain.history.rounds import RoundSummary
 from tests.helpers.reports.runs import made
 from tests.helpers.rounds.federation import RUN
@@ -16,7 +19,7 @@ REFUSED = (Refusal(run_id=RUN, round=1, client="client-000", error="UpdateNotFin
 def played(**run_input):
     """Return the API's history and the facts of a run of one round."""
     world = made()
-    world.start(rounds=1, clients_per_round=6, **run_input)
+    world.start(rounds=1, **run_input)
     if "privacy" in run_input:
         world.reserve()
     world.play()
@@ -58,3 +61,14 @@ def test_a_report_shows_a_private_round_as_if_each_drawn_client_had_answered():
     shown = redact_round(facts.record, other)
     assert shown == redact_round(facts.record, round_)
     assert (shown.accepted, shown.seconds) == (round_.clients, round_.seconds)
+
+
+@pytest.mark.parametrize(("source", "test_examples"), [({"kind": "npz"}, 1), ({"split": "dirichlet"}, 40)])
+def test_a_private_run_has_no_count_of_a_clients_examples_or_updates(source, test_examples):
+    """A test set that was held out of the clients' data is theirs, too."""
+    _, facts = played(clients_per_round=10, privacy={"noise_multiplier": 2, "clip_norm": 1})
+    assert all(taken.accepted for taken in facts.participation.values())
+    shown = redact_run(replace(facts, data=facts.data.model_copy(update={"source": source})))
+    assert [(client.num_examples, client.sha256) for client in shown.data.clients] == [(1, "0" * 64)] * 10
+    assert shown.data.test_examples == test_examples
+    assert shown.participation == {client.client: Participation(drawn=1) for client in facts.data.clients}

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-import boto3
 import numpy as np
 import pytest
 
@@ -43,8 +42,8 @@ from edgetrain.sdk.data.erasure.updates import delete_updates
 from edgetrain.stores.base import read_record, write_record
 from edgetrain.support.p256 import new_key
 from tests.helpers.fakes.api import detector
-from tests.helpers.fakes.aws import fake_aws
-from tests.helpers.fakes.contributions import masked_of, one_at_a_time, update_of
+from tests.helpers.fakes.aws import fake_dynamodb
+from tests.helpers.fakes.contributions import masked_of, update_of
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.programs import SPEC
 from tests.helpers.rounds.federation import ARN, RUN, put_program
@@ -57,9 +56,8 @@ THREE: Mapping[str, Score] = {"a": (9, 10), "b": (6, 10), "c": (15, 30)}
 
 @pytest.fixture
 def fleet() -> Iterator[Mixed]:
-    with fake_aws():
-        client = boto3.client("dynamodb", "eu-central-1", aws_access_key_id="x", aws_secret_access_key="x")
-        made = make_mixed(one_at_a_time(client), "ledger")
+    with fake_dynamodb() as client:
+        made = make_mixed(client, "ledger")
         made.stores = replace(made.stores, keeper=Keeper(new_key(), MemoryAnswers(), 2))
         yield made
 
@@ -385,6 +383,19 @@ def test_the_last_evaluation_waits_for_those_that_could_measure_and_counts_each_
     assert (found.metrics["accuracy"], found.devices) == (pytest.approx(0.9), ("a",))
     with pytest.raises(RequestRefused, match="is over"):
         fleet.contributors.evaluate(late, encoded(numbers_of(1, 10)))
+
+
+def test_a_copy_of_an_evaluation_is_refused(fleet: Mixed) -> None:
+    start(fleet, rounds=1)
+    open_round(fleet, 1)
+    send(fleet, THREE)
+    end_round(fleet, 1)
+    ask(fleet, 1)
+    ticket = ticket_of(fleet, "a")
+    fleet.contributors.evaluate(ticket, encoded(numbers_of(9, 10)))
+    fleet.contributors.tokens -= 1
+    with pytest.raises(RequestRefused, match="token was already used"):
+        fleet.contributors.evaluate(ticket, encoded(numbers_of(9, 10)))
 
 
 def test_a_large_round_sums_a_sample_of_its_tallies(fleet: Mixed, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,5 +1,6 @@
 """Rounds with secure aggregation give the same models, from updates that cannot be read."""
 
+import math
 from dataclasses import replace
 
 import numpy as np
@@ -46,6 +47,28 @@ def test_masks_change_no_bit_of_the_model(weighting, bound, size):
     assert models[True] == models[False]
 
 
+def plain_model(clients=None, **given) -> bytes:
+    """Return the model of a first round without masks, in which these clients train; by default all."""
+    plain = Federation()
+    put_data(plain.stores, clients=10)
+    put_program(plain.stores)
+    plain.start(**given)
+    plain.select()
+    plain.train(clients or plain.cohort())
+    for tile in plain.seal():
+        plain.aggregate(tile)
+    plain.close()
+    return plain.model()
+
+
+def test_a_model_larger_than_a_block_and_than_an_answer_of_the_keeper_is_unmasked(masked, monkeypatch):
+    monkeypatch.setattr("edgetrain.federated.masking.updates.BLOCK", 4)
+    monkeypatch.setattr("edgetrain.limits.MASKS_AT_ONCE", 3)
+    masked.start(secure_aggregation=True)
+    masked.play()
+    assert masked.model() == plain_model()
+
+
 def test_statistics_are_masked_too():
     models = []
     for secure in (False, True):
@@ -80,16 +103,7 @@ def test_who_drops_out_before_the_seal_costs_nothing(masked):
         masked.aggregate(tile)
     assert masked.close()["updates"] == 5
     assert gone not in masked.sealed().seeds
-    plain = Federation()
-    put_data(plain.stores, clients=10)
-    put_program(plain.stores)
-    plain.start()
-    plain.select()
-    plain.train(others)
-    for tile in plain.seal():
-        plain.aggregate(tile)
-    plain.close()
-    assert masked.model() == plain.model()
+    assert masked.model() == plain_model(others)
 
 
 def test_updates_without_a_seed_for_the_keeper_are_refused(masked):
@@ -108,20 +122,24 @@ def test_updates_without_a_seed_for_the_keeper_are_refused(masked):
     assert masked.close()["updates"] == 4
 
 
-def test_a_refused_update_is_in_neither_sum(masked):
-    """Its seed is valid, but its bytes are not: the tile refuses it, and the keeper is not asked for its mask."""
+@pytest.mark.parametrize(("error", "is_sealed"), [("UpdateTruncated", False), ("UpdateForAnotherRound", True)])
+def test_a_refused_update_is_in_neither_sum(masked, error, is_sealed):
+    """Its seed is valid, but its bytes are not: the seal or the tile refuses it, and the keeper is not asked for its mask."""
     masked.start(secure_aggregation=True, min_clients=3)
     masked.select()
-    short, *others = masked.cohort()
+    bad, *others = masked.cohort()
     masked.train(masked.cohort())
-    body = masked.runs.get(keys.update(RUN, 1, short))
-    masked.state_table.receipt_rows.pop((RUN, 1, short))
-    masked.send(short, body[:-6])
+    body = masked.runs.get(keys.update(RUN, 1, bad))
+    masked.state_table.receipt_rows.pop((RUN, 1, bad))
+    metadata = {**headers.read_header(MemorySource(body)).metadata, "base_sha256": "0" * 64}
+    masked.send(bad, weights.encode(weights.decode(body), metadata) if is_sealed else body[:-6])
     masked.seal()
+    assert (bad in masked.sealed().seeds) == is_sealed
     masked.aggregate()
     masked.close()
-    assert masked.refusals() == {short: "UpdateTruncated"}
+    assert masked.refusals() == {bad: error}
     assert [update.client for update in masked.closed().updates] == others
+    assert masked.model() == plain_model(others, min_clients=3)
 
 
 def test_a_masked_run_is_verified(masked):
@@ -192,6 +210,14 @@ def test_the_keeper_adds_the_noise_of_a_private_round():
     sigma = masked.cohort_record().number_format.masked_noise
     assert 0.2 * sigma < np.abs(of_keeper).max() < 10 * sigma
     assert abs(np.corrcoef(of_keeper, known)[0, 1]) < 0.999, "it is not the service's own"
+
+
+def test_the_keeper_is_asked_for_the_runs_noise(masked):
+    masked.start(secure_aggregation=True, privacy={"clip_norm": 0.25, "noise_multiplier": 3.0}, clients_per_round=10)
+    masked.reserve()
+    masked.select()
+    form = masked.cohort_record().number_format
+    assert form.masked_noise == math.ceil(3 * (0.25 * 2**form.fraction_bits + math.sqrt(8) / 2))
 
 
 def test_a_private_run_with_masks_is_verified_without_any_secret():

@@ -1,5 +1,8 @@
 """A privacy budget: the room that runs reserve in it, what devices are charged, and the uses that it stops."""
 
+from dataclasses import replace
+from types import SimpleNamespace
+
 import dp_accounting
 import pytest
 
@@ -103,6 +106,19 @@ def test_a_device_is_charged_for_the_rounds_that_it_took_part_in():
     for running, rounds in (((), 4), (["b"], 3 + 9)):
         expected = dp_accounting.get_epsilon_gaussian(2 / rounds**0.5, 1e-5)
         assert epsilon_of(as_used(spent, devices, running), 1e-5) == pytest.approx(expected)
+
+
+def test_a_run_has_no_room_that_devices_have_used_in_earlier_runs(federation):
+    earlier = RunShare(run_id="a", rounds=4, noise_multiplier=4, sampling_probability=1, clients="devices")
+    device = CheckIn(client="one", kind="device", availability=Availability(examples=1), seen_at=0)
+    for number in (1, 2, 3, 4):
+        device = device.charged("a", number)
+    federation.stores = replace(federation.stores, tickets=SimpleNamespace(all_checked_in=lambda task: [device]))
+    federation.state_table.change_privacy_budget("toy", lambda row: row.including(earlier))
+    budget(federation, 2.3)
+    federation.start(**GIVEN, cohort={"device": 10})
+    with pytest.raises(PrivacyBudgetSpent, match=r"epsilon 2\.94.* 1\.99 is spent"):
+        reserve(federation, RUN, 1)
 
 
 def test_a_task_is_charged_once_for_its_statistics_and_refused_with_the_clients_values():

@@ -6,7 +6,7 @@ import dp_accounting
 import pytest
 
 from edgetrain import keys
-from edgetrain.contracts import DataIndex, EvaluatedRound, RunRecord, TaskOrigin
+from edgetrain.contracts import DataIndex, EvaluatedRound, ReservedRound, RunRecord, TaskOrigin
 from edgetrain.errors import DataInvalid, InvalidRunInput, QuorumNotReached, TrainingFailed
 from edgetrain.federated.privacy.conditions import conditions_of
 from edgetrain.federated.privacy.origins import redacted_lineage
@@ -131,6 +131,19 @@ def test_only_the_last_model_is_measured_with_noise_that_is_charged():
     (share,) = world.state_table.privacy_budget("toy").runs
     assert 0 < abs(manifest.metrics["accuracy"] - truth) < 6 * share.metric_noise / 200
     assert manifest.lineage["epsilon"] == pytest.approx(gaussian(1, 1, share.metric_noise), abs=2e-3)
+
+
+def test_a_run_that_gets_more_rounds_is_charged_for_each_of_its_measurements():
+    world = with_data(clients=200)
+    given = {"run_id": RUN, "clients_per_round": 200, "privacy": {"clip_norm": 1, "noise_multiplier": 4.0}}
+    for rounds in (1, 2):
+        world.start(f"of-{rounds}", rounds=rounds, **given)
+        world.reserve(rounds)
+        world.state_table.run_rows[RUN] = world.state_table.run(RUN).model_copy(update={"status": "SUCCEEDED"})
+    (share,) = world.state_table.privacy_budget("toy").runs
+    epsilon = world.record(keys.round_privacy(RUN, 2), ReservedRound).privacy.epsilon
+    assert share.measurements == 2
+    assert epsilon == pytest.approx(gaussian(4, 4, share.metric_noise, share.metric_noise), abs=2e-3)
 
 
 def test_with_few_clients_the_metrics_are_left_out_and_the_version_says_so():

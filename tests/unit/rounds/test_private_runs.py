@@ -1,9 +1,11 @@
 """Private runs, executed step by step with the toy task."""
 
 import hashlib
+import hmac
 import json
 import math
 
+import dp_accounting
 import numpy as np
 import pytest
 
@@ -35,20 +37,22 @@ def reserved(world, number=1, run_id=RUN):
     return world.record(keys.round_privacy(run_id, number), ReservedRound)
 
 
-def test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number(federation):
-    """Recompute the model from its objects and the secret."""
+@pytest.mark.parametrize(("rounds", "clip_norm"), [(1, 0.5), (2, 0.5), (1, 1e-6)])
+def test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number(federation, rounds, clip_norm):
+    """Recompute the model from its objects and the secret. With a tiny norm, the noise that covers the rounding is visible."""
     plant(federation)
-    position = federation.start(privacy=PRIVATE, rounds=2)
+    position = federation.start(privacy={**PRIVATE, "clip_norm": clip_norm}, rounds=2)
     assert position.is_private
-    assert play(federation).is_private
-    closed, cohort = federation.closed(), federation.cohort_record()
+    for number in range(1, rounds + 1):
+        assert play(federation, number).is_private
+    closed, cohort = federation.closed(rounds), federation.cohort_record(rounds)
     scale, total = 2.0**cohort.number_format.fraction_bits, np.zeros(8)
     for entry in closed.updates:
         delta = np.concatenate([part.ravel() for part in decode(federation.runs.get(entry.key)).values()])
-        assert np.linalg.norm(delta.astype(np.float64)) <= 0.5
+        assert np.linalg.norm(delta.astype(np.float64)) <= clip_norm
         total += np.rint(delta.astype(np.float64) * scale)
-    sigma = 0.5 * scale + math.sqrt(8) / 2
-    total += discrete_gaussian(seed_of(SECRET, "sum", 1), 0, 8, sigma)
+    sigma = clip_norm * scale + math.sqrt(8) / 2
+    total += discrete_gaussian(seed_of(SECRET, "sum", rounds), 0, 8, sigma)
     base, following = (
         np.concatenate([part.ravel() for part in decode(federation.runs.get(pointer.key)).values()])
         for pointer in (closed.base, closed.next)
@@ -91,6 +95,42 @@ def test_clients_report_no_loss_and_are_drawn_with_the_secret(federation):
     other.start("other", privacy=PRIVATE)
     other.reserve(run_id="other")
     assert reserved(other, run_id="other").privacy.seed_sha256 != reserved(federation).privacy.seed_sha256
+
+
+@pytest.mark.parametrize(("given", "expected"), [({}, 6), ({"cohort": {"lambda": 2, "device": 4}}, 2)])
+def test_each_round_draws_the_functions_share_of_the_clients_with_the_secret(federation, given, expected):
+    plant(federation)
+    federation.start(privacy=PRIVATE, rounds=3, **given)
+    for number in (1, 2, 3):
+        federation.reserve(number)
+        seed, names = seed_of(SECRET, "clients", number), [f"client-{i:02d}" for i in range(10)]
+        chances = {name: int.from_bytes(hmac.digest(seed, name.encode(), "sha256")) / 2**256 for name in names}
+        assert reserved(federation, number).clients == tuple(name for name in names if chances[name] < expected / 10)
+
+
+def test_the_count_that_moves_the_clip_norm_gets_secret_noise_in_each_round(federation):
+    """All updates are longer than the norm, so the count without noise is minus half of their number (Andrew et al. 2021)."""
+    plant(federation)
+    federation.start(privacy={**PRIVATE, "clip_norm": "adaptive"}, rounds=2, client={"learning_rate": 5})
+    for number in (1, 2):
+        play(federation, number)
+        closed, norm = federation.closed(number), reserved(federation, number).privacy.clip_norm
+        assert federation.tile(0, number).unclipped == 0
+        noise = discrete_gaussian(seed_of(SECRET, "count", number), 0, 1, 2 * 2.0**21)[0] / 2**21
+        moved = norm * math.exp(-0.2 * (noise - len(closed.updates) / 2) / 6)
+        assert closed.privacy.next_clip_norm == pytest.approx(moved, rel=1e-12)
+
+
+@pytest.mark.parametrize(("where", "noise"), [("server", 3.0), ("client", 1.5)])
+def test_a_round_has_the_runs_noise_and_is_charged_at_the_runs_delta(federation, where, noise):
+    """A client's own noise counts half: two of its updates can be twice the clip norm apart."""
+    federation.start(
+        clients_per_round=10, privacy={"clip_norm": 1, "noise_multiplier": 3, "delta": 1e-8, "where": where}
+    )
+    federation.reserve()
+    privacy = reserved(federation).privacy
+    assert privacy.noise_multiplier == 3
+    assert privacy.epsilon == pytest.approx(dp_accounting.get_epsilon_gaussian(noise, 1e-8), abs=2e-3)
 
 
 def test_the_same_secret_gives_the_same_bytes(federation):

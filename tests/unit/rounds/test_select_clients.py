@@ -1,11 +1,14 @@
 """SelectClients: repetitions give the same cohort, with a deadline that counts from the current time."""
 
+import hashlib
 import json
 from datetime import datetime
 
 import pytest
 
 from edgetrain import keys
+from edgetrain.contracts import RunRecord
+from edgetrain.federated.protocol.terms import terms_of
 from tests.helpers.rounds.federation import RUN, Federation
 
 
@@ -20,6 +23,22 @@ def test_the_cohort_is_written_once(federation: Federation) -> None:
     assert second.deadline - first.deadline == 1000
     assert second.deadline == federation.now + 600
     assert second.timeout_seconds > 600
+
+
+def test_a_cohort_follows_from_the_runs_seed_and_the_round(federation: Federation) -> None:
+    federation.start(seed=3, rounds=2, clients_per_round=4)
+    names = [f"client-{i:02d}" for i in range(10)]
+    for number in (1, 2):
+        federation.play(number)
+        draws = sorted((hashlib.sha256(f"3/{number}/{name}".encode()).digest(), name) for name in names)
+        assert list(federation.cohort(number)) == sorted(name for _, name in draws[:4])
+
+
+@pytest.mark.parametrize(("of_run", "of_device"), [(64, 32), (32, 64)])
+def test_the_terms_have_the_smaller_limit_of_examples(federation: Federation, of_run: int, of_device: int) -> None:
+    federation.start(max_examples=of_run, max_device_examples=of_device)
+    federation.select()
+    assert terms_of(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record()).max_examples == 32
 
 
 def test_given_cohorts_are_trained(federation: Federation) -> None:

@@ -3,6 +3,7 @@
 import threading
 from typing import Any
 
+import numpy as np
 import pytest
 
 from edgetrain import keys, limits
@@ -31,6 +32,24 @@ def test_every_client_gets_a_receipt_for_its_stored_update(started: Federation) 
         )
         assert receipt.num_examples == started.cohort_record().member(client).num_examples  # type: ignore[union-attr]
         assert receipt.loss is not None
+
+
+def test_a_client_shuffles_by_the_runs_seed_the_round_and_its_name(
+    federation: Federation, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    train, drawn = federation.programs.program.train, []
+
+    def recording(base: Any, x: Any, y: Any, settings: Any, rng: np.random.Generator, **more: Any) -> Any:
+        drawn.append(rng.random())
+        return train(base, x, y, settings, rng, **more)
+
+    monkeypatch.setattr(federation.programs.program, "train", recording)
+    federation.start(seed=3, rounds=2)
+    seeds = []
+    for number in (1, 2):
+        federation.play(number)
+        seeds += [[3, number, int.from_bytes(client.encode())] for client in federation.cohort(number)]
+    assert drawn == [np.random.default_rng(seed).random() for seed in seeds]
 
 
 def test_a_duplicate_invocation_trains_no_client_again(started: Federation) -> None:

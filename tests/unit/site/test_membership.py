@@ -252,3 +252,14 @@ def test_a_site_names_its_version_when_it_fetches_work(operator: Operator):
     operator.begin()
     operator.play()
     assert {job.visit.software for job in operator.rows.jobs_in(RUN, operator.sites)} == {__version__}
+
+
+def test_a_copy_of_a_sites_answer_is_refused(operator, monkeypatch):
+    request, sent = operator.request, []
+    monkeypatch.setattr(operator, "request", lambda *asked: sent.append(asked) or request(*asked))
+    operator.begin()
+    operator.open()
+    operator.let_work("north")
+    (answer,) = [asked for asked in sent if asked[1].endswith("/site/answers")]
+    again = request(*answer)
+    assert (again.status, json.loads(again.body)["error"]["code"]) == (409, "token_used")

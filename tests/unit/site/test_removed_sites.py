@@ -42,6 +42,19 @@ def test_the_round_goes_on_with_the_others(operator: Operator, end: Callable[[Op
     assert [(one.client, one.error) for one in operator.closed().refused] == [("west", "SiteUnreachable")]
 
 
+def test_the_answer_of_a_site_that_was_suspended_during_its_work_is_refused(operator: Operator, caplog):
+    operator.begin(min_clients=2)
+    operator.open()
+    west = operator.sites["west"]
+    attempt = west.courier.ask(west.policy, RUN).attempt
+    west.worker.work(west.policy, attempt)
+    suspend(operator, "west")
+    west.courier.send(west.policy, attempt)
+    answered = [record for record in caplog.records if getattr(record, "route", "") == "POST /device/site/answers"]
+    assert [(record.status, record.code) for record in answered] == [(403, "client_set_aside")]
+    assert operator.stores.runs.find(keys.update(RUN, 1, "west")) is None
+
+
 def test_below_the_quorum_the_run_fails_with_the_reason(operator: Operator):
     operator.begin()
     operator.open()

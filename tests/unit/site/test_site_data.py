@@ -12,12 +12,14 @@ from safetensors.numpy import load
 
 from edgetrain import limits
 from edgetrain.contracts import SiteData, TensorSpec
+from edgetrain.contracts.tasks import TABLE_COLUMNS
 from edgetrain.datasets.images import class_layout
 from edgetrain.errors import DataFileInvalid
 from edgetrain.owner.data import read_examples
 from edgetrain.sdk.data.client_data import import_clients
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.tasks.proposals import task_for
+from edgetrain.tables import Columns, Date
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes import box_sets
 from tests.helpers.fakes.federation import memory_federation
@@ -78,6 +80,7 @@ def hospitals(folder):
 # --- the same as an import
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("last", [False, True])
 @pytest.mark.parametrize("write", [hospitals, lambda _: real("heart")], ids=["generated", "heart"])
 def test_tables_without_a_header_and_with_gaps(tmp_path, monkeypatch, write, last):
@@ -121,6 +124,40 @@ def test_the_owners_settings_are_used(tmp_path):
     }
     spec, stored = imported(ROWS, csv=tmp_path, test_share=0.2, **given)
     assert_same(read_examples(tmp_path, spec, "north", as_imported(**{**given, "missing": -9})), stored["north"])
+
+
+@pytest.mark.parametrize(("totals", "count"), [("skip", 6), ("keep", 7)])
+def test_the_owner_decides_about_a_last_row_that_may_be_a_total(tmp_path, totals, count):
+    rows = [f"{n},{2 * n},{3 * n},{4 * n},{LABELS[n % 3]}\n" for n in (5, 1, 6, 2, 4, 3)]
+    box_sets.write_files(tmp_path, {"north.csv": "".join(["a,b,c,d,label\n", *rows, "21,42,63,84,low\n"])})
+    assert len(read_examples(tmp_path, spec_of(ROWS), "north", SiteData(totals=totals, test_share=0)).x) == count
+
+
+@pytest.mark.parametrize(("order", "month"), [("day-first", 2), ("month-first", 7)])
+def test_the_owner_decides_the_order_of_dates(tmp_path, order, month):
+    days = {"own": "07/02/2023", "iso": f"2023-0{month}-0{9 - month}"}
+    box_sets.write_files(tmp_path, {f"{name}/a.csv": f"day,label\n{day},low\n" for name, day in days.items()})
+    columns = Columns(Date("day", ["weekday", "year"]))
+    spec = spec_of(
+        edited(preprocessing={TABLE_COLUMNS: columns.to_json()}, x=TensorSpec(name="x", shape=(columns.width,)))
+    )
+    own = read_examples(tmp_path / "own", spec, "north", SiteData(date_order=order, test_share=0))
+    np.testing.assert_array_equal(own.x, read_examples(tmp_path / "iso", spec, "north", SiteData(test_share=0)).x)
+
+
+@pytest.mark.parametrize("test_by", ["content", "position"])
+def test_the_owner_can_test_on_the_last_examples(tmp_path, test_by):
+    np.savez(tmp_path / "series.npz", **(made := arrays(20)))
+    examples = read_examples(tmp_path, spec_of(ROWS), "north", SiteData(test_last=True, test_by=test_by))
+    np.testing.assert_array_equal(examples.test_x, np.float32(made["x"][16:]))
+
+
+def test_the_owners_encoding_is_used_for_annotations(tmp_path):
+    xml = box_sets.voc(box_sets.thing("собака")).encode("cp1251")
+    box_sets.write_files(tmp_path, {"a.xml": xml, "a.jpg": None})
+    spec = spec_of(get_task("detection").with_labels(("кот", "собака")))
+    examples = read_examples(tmp_path, spec, "north", SiteData(encoding="windows-1251", test_share=0))
+    assert examples.y["y"][0, 0, 0] == 1
 
 
 def test_arrays_with_weights_in_several_files(tmp_path):
