@@ -2,7 +2,9 @@
 # It also has to work with Apple's GNU make 3.81.
 # The first Python of a supported version: Apple's python3 is too old, and Homebrew's may be too new.
 IS_SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 14))
-PYTHON ?= $(firstword $(shell for name in python3 python3.13 python3.12 python3.11; do $$name -c '$(IS_SUPPORTED)' 2>/dev/null && echo $$name; done) python3)
+ifndef PYTHON
+PYTHON := $(firstword $(shell for name in python3 python3.13 python3.12 python3.11; do $$name -c '$(IS_SUPPORTED)' 2>/dev/null && echo $$name; done) python3)
+endif
 BIN := .venv/bin
 # Each target installs what it needs. (Commands that need the detector or the fonts in node_modules install those themselves.)
 PACKAGES := .venv/.installed .venv/.engine
@@ -86,81 +88,34 @@ demo-central: $(PACKAGES) ## demonstrate a detector that learns from a device: t
 demo-sites: $(PACKAGES) ## demonstrate three hospitals that train in their own accounts (build/demo-sites)
 	$(BIN)/edgetrain demo sites --out build/demo-sites
 
-# Each part is one process, so that it imports its libraries and deploys its cloud once. The longest parts come first.
-PARTS := unit integration e2e faults cli infrastructure
-WHOLE_PARTS := $(addprefix part-,$(PARTS))
-QUICK_PARTS := $(addprefix quick-,$(PARTS))
-SLOW_PARTS := $(addprefix slow-,$(PARTS))
-LONG_WALKTHROUGHS := demo_central photographs trainer_examples cdk aws notebooks demos hospitals the_loop fine_tuning wheel first_federation
-# These take two to twelve minutes each. `.ci/run` runs them only with --all.
-LONGEST_WALKTHROUGHS := demo_central photographs cdk notebooks demos the_loop fine_tuning
-WALKTHROUGHS := $(patsubst tests/walkthroughs/test_%.py,%,$(wildcard tests/walkthroughs/test_*.py))
-WALKTHROUGH_PARTS := $(addprefix walkthrough-,$(LONG_WALKTHROUGHS) $(filter-out $(LONG_WALKTHROUGHS),$(WALKTHROUGHS)))
-LOCALCLOUD_PARTS := localcloud-unit localcloud-integration
-# platform-clients is platform-arm64 and platform-browsers in one process, with one cloud.
-CLIENT_PARTS := platform-clients platform-arm64 platform-browsers
-# One more than there are processors, because tests also wait. Under `make --jobs=N`, the parts share these N jobs instead.
-JOBS ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)
-# Apple's make (3.81) cannot hold back the output of a part. The lines of the parts are mixed there.
-SYNCED := $(if $(filter output-sync,$(.FEATURES)),--output-sync=target)
-# macOS allows only 256 open files unless a process asks for more.
-IN_PARTS = test "$$(ulimit -n)" != 256 || ulimit -S -n 4096; \
-	echo "edgetrain: running the tests in parts. Each part prints its results when it ends, after some minutes."; \
-	$(MAKE) --no-print-directory $(if $(findstring jobserver,$(MAKEFLAGS)),,--jobs=$(JOBS)) $(SYNCED) --keep-going
+# tests/parts/table.py says which parts a target has. The targets on one command line share one queue of parts.
+IN_PARTS := test test-all test-changed test-walkthroughs test-localcloud test-platforms
+QUEUED := $(filter $(IN_PARTS),$(MAKECMDGOALS)) $(patsubst part-%,%,$(filter part-%,$(MAKECMDGOALS)))
+PARTS := $(BIN)/python -m tests.parts $(if $(JOBS),--jobs=$(JOBS))
 
-.PHONY: test test-slow test-walkthroughs test-main-walkthroughs test-localcloud test-platforms queue
-test: queue ## run the application's tests (not included: test-slow, test-walkthroughs, test-localcloud, test-platforms)
-test-slow: queue ## run the application's tests with the mark `slow`
+.PHONY: $(IN_PARTS) queue
+test: queue ## run the quick tests: logic, privacy and access, and one deployment from training to a device
+test-all: queue ## run all tests of the application, also the slow ones and those in a browser (Chromium)
+test-changed: queue ## run what CI adds to `make test`: slow tests only for what has changed (SINCE=commit)
 test-walkthroughs: queue ## run the commands of the documentation: tutorials, notebooks, demonstrations, installation
-test-main-walkthroughs: queue ## run the walkthroughs, except the longest
 test-localcloud: queue ## run the tests of the embedded cloud (localcloud/)
 test-platforms: queue ## test on emulated arm64, in Firefox and WebKit, and without Linux's mechanisms (installs Debian packages)
+part-%: queue
+	@:
 
-# The targets on one command line share one queue of parts, so that no processor waits for the end of a target.
-PARTS_OF_test := $(QUICK_PARTS) part-web
-PARTS_OF_test-slow := $(SLOW_PARTS)
-PARTS_OF_test-walkthroughs := $(WALKTHROUGH_PARTS)
-PARTS_OF_test-main-walkthroughs := $(filter-out $(addprefix walkthrough-,$(LONGEST_WALKTHROUGHS)),$(WALKTHROUGH_PARTS))
-PARTS_OF_test-localcloud := $(LOCALCLOUD_PARTS)
-PARTS_OF_test-platforms := platform-clients platform-posix
-queue: $(if $(filter-out test-localcloud,$(MAKECMDGOALS)),$(INSTALLED),$(PACKAGES))
-	+@$(IN_PARTS) $(foreach goal,$(MAKECMDGOALS),$(PARTS_OF_$(goal)))
+queue: $(if $(filter-out test-localcloud localcloud-%,$(QUEUED)),$(INSTALLED),$(PACKAGES))
+	$(if $(filter test-platforms platform-clients,$(QUEUED)),.ci/install arm64 browsers)
+	$(PARTS) $(if $(SINCE),--since='$(SINCE)') $(QUEUED)
 
-.PHONY: $(WHOLE_PARTS) $(QUICK_PARTS) $(SLOW_PARTS) part-web $(WALKTHROUGH_PARTS) $(LOCALCLOUD_PARTS) $(CLIENT_PARTS) platform-posix
-TESTS_OF_integration := tests/integration --ignore=tests/integration/cli
-TESTS_OF_cli := tests/integration/cli
-PYTEST_PART = $(BIN)/python -m pytest --quiet $(or $(TESTS_OF_$*),tests/$*)
-
-$(WHOLE_PARTS): part-%: $(INSTALLED)
-	$(if $(COVERED),COVERAGE_FILE=.coverage.$* )$(PYTEST_PART) $(COVERED)
-
-$(QUICK_PARTS): quick-%: $(INSTALLED)
-	$(PYTEST_PART) -m "not slow"
-
-$(SLOW_PARTS): slow-%: $(INSTALLED)
-	$(PYTEST_PART) -m slow
-
-part-web: $(INSTALLED)
-	$(WEB) test
-
-$(WALKTHROUGH_PARTS): walkthrough-%: $(INSTALLED)
-	$(BIN)/python -m pytest --quiet tests/walkthroughs/test_$*.py
-
-$(LOCALCLOUD_PARTS): localcloud-%: $(PACKAGES)
-	$(BIN)/python -m pytest --quiet localcloud/tests/$*
-
-CLIENTS = $(if $(filter clients,$*),arm64 browsers,$*)
-$(CLIENT_PARTS): platform-%: $(INSTALLED)
-	.ci/install $(CLIENTS)
-	$(BIN)/python -m pytest --quiet $(patsubst %,tests/platforms/test_%.py,$(CLIENTS))
-
-platform-posix: $(INSTALLED)
-	$(BIN)/python -m pytest --quiet tests/platforms/test_posix.py
+.PHONY: platform-arm64 platform-browsers
+platform-arm64 platform-browsers: platform-%: $(INSTALLED)
+	.ci/install $*
+	$(BIN)/python -m pytest --quiet tests/platforms/test_$*.py
 
 .PHONY: coverage
-coverage: $(INSTALLED) ## run `make test` with the slow tests, and measure the coverage (the unit tests take twice as long)
+coverage: $(INSTALLED) ## run `make test-all`, and measure the coverage (the unit tests take twice as long)
 	$(BIN)/coverage erase
-	+@$(IN_PARTS) $(WHOLE_PARTS) part-web COVERED="--cov --cov-report="
+	$(PARTS) --pytest='--cov --cov-report=' test-all
 	$(BIN)/coverage combine
 	$(BIN)/coverage report
 
@@ -186,11 +141,11 @@ test-e2e: $(INSTALLED) ## test the web app in a real browser (Chromium), with th
 	$(BIN)/python -m pytest tests/e2e
 
 .PHONY: test-faults
-test-faults: $(INSTALLED) ## test every fault of docs/reference/faults.md (`make test` and `test-slow` test a sample)
+test-faults: $(INSTALLED) ## test every fault of docs/reference/faults.md (`make test-all` tests a sample)
 	$(BIN)/python -m pytest --capture=no tests/faults --all-faults --write-table
 
 .PHONY: test-grants
-test-grants: $(INSTALLED) ## test the removal of every grant that a run or a training needs (`make test-slow` tests a sample)
+test-grants: $(INSTALLED) ## test the removal of every grant that a run or a training needs (`make test-all` tests a sample)
 	$(BIN)/python -m pytest --capture=no tests/integration/grants tests/faults/test_training_grants.py --all-grants --timeout 3600
 
 .PHONY: test-lowest

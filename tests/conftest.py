@@ -12,9 +12,11 @@ from pytest_socket import disable_socket, enable_socket
 
 from edgetrain.tasks import phases
 from localcloud.moto_app import SETTINGS
+from localcloud.tests.helpers.descriptions import share_service_descriptions
 from localcloud.tests.helpers.signals import let_children_get_signals
 from tests.helpers.cloud.session import api, cloud
 from tests.helpers.cloud.target import in_an_account
+from tests.parts.part import is_quick
 
 __all__ = ["api", "cloud"]  # fixtures: the folders with deployments share one cloud
 
@@ -32,6 +34,7 @@ gc.set_threshold(50_000, 20, 50)
 atexit.register(gc.freeze)
 
 let_children_get_signals()
+share_service_descriptions()
 
 # The notes of a build must not depend on its duration.
 phases.QUIET_SECONDS = math.inf
@@ -66,6 +69,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if kind not in KINDS:
             raise pytest.UsageError(f"{item.path}: a test lives in one of tests/{{{','.join(KINDS)}}}/")
         item.add_marker(kind)
+        if is_quick(item.path.relative_to(HERE.parent).as_posix(), {mark.name for mark in item.iter_markers()}):
+            item.add_marker("quick")
     if in_an_account():
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("account") is None])
         items[:] = [item for item in items if item.get_closest_marker("account") is not None]

@@ -10,6 +10,7 @@ from typing import Final
 from benchmarks import fleet_price
 from edgetrain.api import openapi
 from edgetrain.sdk import schemas
+from edgetrain.tasks.silence import quiet
 from notebooks.strip import strip_all
 from tests.helpers.templates import snapshots
 from tools import (
@@ -20,7 +21,6 @@ from tools import (
     examples,
     generated_writers,
     golden,
-    golden_versions,
     grants,
     metrics,
     postman,
@@ -32,6 +32,13 @@ from tools import (
 def write_openapi() -> None:
     """Write the manual's copy of the API's description."""
     postman.OPENAPI.write_text(openapi.text_of(openapi.document()), encoding="utf-8")
+
+
+def write_published_versions() -> None:
+    """Write the versions of the web app's tests. The import is late, because TensorFlow's is noisy."""
+    from tools import golden_versions
+
+    golden_versions.write()
 
 
 #: In this order, because the second and third read the first's file, and the table of grants reads the snapshots.
@@ -53,7 +60,7 @@ WRITERS: Final[dict[str, Callable[[], None]]] = {
     "the tutorials' examples": examples.write,
     "the notebooks, without outputs": strip_all,
     "the web app's golden vectors": golden.write,
-    "the web app's published versions": golden_versions.write,
+    "the web app's published versions": write_published_versions,
 }
 
 
@@ -61,7 +68,8 @@ def main() -> None:
     """Run all writers, and name each."""
     for name, write in WRITERS.items():
         sys.stdout.write(f"edgetrain: generating {name}\n")
-        write()
+        with quiet():
+            write()
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# Runs `.ci/run --all` on Linux and macOS. `make lint-ci` checks this file.
+# Runs every test: on Linux with one job for each part, and on macOS in one job. `make lint-ci` checks this file.
 name: CI
 
 on:
@@ -18,7 +18,55 @@ concurrency:
 jobs:
   linux:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        job: # `checks`, and the parts of tests/parts/table.py
+          - checks
+          - platform-clients
+          - e2e
+          - integration
+          - engines
+          - unit
+          - cli
+          - sites
+          - tasks
+          - faults
+          - api
+          - infrastructure
+          - walkthrough-demo_central
+          - walkthrough-photographs
+          - walkthrough-cdk
+          - walkthrough-notebooks
+          - walkthrough-demos
+          - walkthrough-the_loop
+          - walkthrough-fine_tuning
+          - walkthrough-trainer_examples
+          - walkthrough-wheel
+          - walkthrough-aws
+          - walkthrough-hospitals
+          - walkthrough-first_federation
+          - walkthrough-erasing
+          - walkthrough-flower
+          - walkthrough-lora
+          - walkthrough-opacus
+          - walkthrough-own_key
+          - walkthrough-own_trainer
+          - walkthrough-phone
+          - walkthrough-python_page
+          - walkthrough-raspberry_pi
+          - walkthrough-your_own_strategy
+          - walkthrough-your_own_task
+          - localcloud-integration
+          - localcloud-unit
+          - platform-posix
+          - cloud
+          - logic-1
+          - logic-2
+          - keras
+          - templates
+          - web
     # .ci/install names Debian's packages. The tests need a first process that reaps orphans, and the browsers need shared memory.
     container:
       image: debian:12
@@ -36,7 +84,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run --all
+      - run: .ci/run ${{ matrix.job }}
 
   macos:
     runs-on: macos-15 # Apple silicon, with Chrome

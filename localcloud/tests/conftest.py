@@ -11,12 +11,14 @@ from hypothesis import settings
 from pytest_socket import disable_socket, enable_socket
 
 from localcloud.moto_app import SETTINGS
+from localcloud.tests.helpers.descriptions import share_service_descriptions
 from localcloud.tests.helpers.signals import let_children_get_signals
 
 # moto reads these variables once, when the first test of this process imports it.
 os.environ.update(SETTINGS)
 
 let_children_get_signals()
+share_service_descriptions()
 
 UNIT = Path(__file__).with_name("unit")
 

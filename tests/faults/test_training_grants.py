@@ -1,6 +1,6 @@
 """Every permission of central training is necessary: without any single statement, a training that uses it fails.
 
-This corresponds to tests/integration/grants, but runs here because a training takes seconds in this cloud. `make test-slow` checks a
+This corresponds to tests/integration/grants, but runs here because a training takes seconds in this cloud. `make test-all` checks a
 sample (`--grant-seed`), `make test-grants` all statements.
 """
 

@@ -8,6 +8,8 @@ import pytest
 from edgetrain.contracts import SiteStep, WakeMessage
 from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, SITE, Assembly, short, states
 
+pytestmark = pytest.mark.quick
+
 FOLDER = Path(__file__).parents[1] / "events"
 EVENTS = sorted(FOLDER.glob("*.json"))
 ROUTES = sorted((FOLDER / "routes").glob("*.json"))

@@ -12,6 +12,8 @@ from stacks.project import PROJECT
 from tests.helpers.templates.functions import CENTRAL_FUNCTIONS, FUNCTIONS, RECORDING, ROUTES, STATE_TABLE
 from tests.helpers.templates.reading import CENTRAL, EDGE, FEDERATED, STACKS, Assembly, text
 
+pytestmark = pytest.mark.quick
+
 PLAIN = ["${LayersCode}", "${LayersDependencies}"]
 WITH_RUNTIME = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}", "${LayersRuntime}"]
 WITH_PICTURES = ["${LayersCode}", "${LayersDependencies}", "${LayersPictures}"]

@@ -8,6 +8,8 @@ from tests.helpers.templates.reading import STACKS, Assembly, listed, statements
 from tools.grants import PAGE, TABLES, table
 from tools.pages import standing
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("name", TABLES)
 def test_the_page_has_the_table_of_the_templates(name: str) -> None:

@@ -9,6 +9,8 @@ import pytest
 from tests.helpers.templates.reading import SITES, STACKS
 from tests.helpers.templates.snapshots import SNAPSHOTS, masked, snapshot
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("stack", [*STACKS, *SITES])
 def test_a_template_is_as_reviewed(stack: str, request: pytest.FixtureRequest) -> None:

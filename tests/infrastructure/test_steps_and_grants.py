@@ -70,12 +70,12 @@ from edgetrain.stores.rows import TableRows
 from edgetrain.stores.run_context import site_store
 from edgetrain.stores.s3 import S3ObjectStore, S3Writer
 from edgetrain.stores.state_table import DynamoStateTable
+from tests.helpers.fakes.aws import one_at_a_time
 from tests.helpers.fakes.contributions import (
     Contributors,
     MemoryTasks,
     create_state_table,
     offer_of,
-    one_at_a_time,
     update_of,
 )
 from tests.helpers.fakes.echoes import detections

@@ -11,6 +11,8 @@ from edgetrain.contracts import Contract
 from edgetrain.reporting.costs import STATES_OF_A_ROUND, STATES_OF_A_RUN
 from tests.helpers.templates.reading import FEDERATED, Assembly, states, text
 
+pytestmark = pytest.mark.quick
+
 #: State that calls a function -> the state's input, and the function's input.
 TASKS: dict[str, tuple[type[Contract] | None, type[Contract]]] = {
     "StartRun": (None, contracts.StartRunRequest),

@@ -13,6 +13,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.runtime.program import TrainingProgram
 from edgetrain.tasks.compiler import exporting, variables
 from edgetrain.tasks.compiler.losses import keras_loss_of
+from tests.helpers import references
 from tests.helpers.engines.cases import RATE, SEED, Case
 from tests.helpers.engines.table import IDS, PLANNED, Entry
 from tests.helpers.models.centres import PICTURES, objects_of
@@ -77,12 +78,21 @@ def case(name: str) -> Case:
     kinds, counts = (IMAGES, (BATCH, BATCH - 1, 1)) if name in NETWORKS else (["random"], (BATCH, SHORT))
     if not spec.statistics and name not in NETWORKS:
         counts += (1,)
-    batches = {
-        f"{count} {kind}": computed(model, spec, *examples(name, count, np.random.default_rng(3), IMAGES[kind]))
-        for kind in kinds
-        for count in counts
-    }
-    return Case(spec, variables.program_weights(model), batches)
+    titles = {f"{count} {kind}": (count, IMAGES[kind]) for kind in kinds for count in counts}
+
+    def compute():
+        return {
+            f"{title}|{key}": values
+            for title, (count, images) in titles.items()
+            for key, values in computed(model, spec, *examples(name, count, np.random.default_rng(3), images)).items()
+        }
+
+    weights, batches = variables.program_weights(model), {title: {} for title in titles}
+    inputs = [spec.model_dump_json().encode(), *(values.tobytes() for values in weights.values())]
+    for path, values in references.cached(name, inputs, compute).items():
+        title, _, key = path.partition("|")
+        batches[title][key] = values
+    return Case(spec, weights, batches)
 
 
 def _in_float64(x, kernel, *args, convolution=tf.nn.convolution, **settings):

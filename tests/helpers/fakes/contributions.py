@@ -1,7 +1,6 @@
 """Devices in a run, through the functions of the API's routes: a ticket, an update, a receipt."""
 
 import hashlib
-import threading
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -22,7 +21,6 @@ from edgetrain.federated.protocol.features import FEATURES
 from edgetrain.stores.fleet.devices import DeviceStore
 from tests.helpers.fakes.stores import MemoryStore
 
-MOTO = threading.RLock()
 TABLE_KEY = [{"AttributeName": "PK", "KeyType": "HASH"}, {"AttributeName": "SK", "KeyType": "RANGE"}]
 
 
@@ -36,18 +34,6 @@ def create_state_table(dynamodb: Any, table: str) -> None:
         ],
         BillingMode="PAY_PER_REQUEST",
     )
-
-
-def one_at_a_time(client: Any) -> Any:
-    """Return a boto3 client that serialises its calls, because moto's transactions copy the table, and fail after concurrent changes."""
-    call = client._make_api_call
-
-    def locked(*request: Any) -> Any:
-        with MOTO:
-            return call(*request)
-
-    client._make_api_call = locked
-    return client
 
 
 @dataclass

@@ -6,7 +6,9 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-SCRIPTS = Path(__file__).parents[3] / ".ci"
+from tests.helpers.project import ROOT
+
+SCRIPTS = ROOT / ".ci"
 REAL = ("bash", "dirname", "env")
 RECORDING = (
     *("apt-get", "sudo", "micromamba", "make", "git", "curl", "gcc", "chromium", "qemu-aarch64-static", "debootstrap"),
@@ -27,6 +29,8 @@ class Machine:
     system: str = "Linux"
     user_id: int = 0
     without: Collection[str] = ()
+    #: The target for which `make` fails.
+    failing: str = ""
 
     def run(self, script: str, *words: str) -> Done:
         """Run a copy of a script, which finds only this machine's programs."""
@@ -39,6 +43,8 @@ class Machine:
         bodies |= {"uname": f"echo {self.system}", "id": f"echo {self.user_id}", "python3": ""}
         if self.system == "Linux" and "make" in bodies:
             bodies["make"] += "; echo '  -O[TYPE], --output-sync[=TYPE]'"
+        if self.failing:
+            bodies["make"] += f'; [ "$*" != {self.failing} ]'
         for name, body in bodies.items():
             (programs / name).write_text(f"#!/bin/sh\n{body}\n")
             (programs / name).chmod(0o755)

@@ -18,6 +18,8 @@ from edgetrain.tasks.builtin.objects import pretrained_files
 from tests.helpers.fakes.api import FakeVersions
 from tests.helpers.fakes.predictors import spec_for
 
+pytestmark = pytest.mark.quick
+
 TABLE, DETECTOR, WAITING = "api-table", "api-detector", "api-waiting"
 CSV = "Größe;Line\r\n81,5;Süd\r\n-3;Nord\r\n"
 ANSWERS = [{"values": {"size": 163, "north": 0, "south": 2}}, {"values": {"size": -6, "north": 2, "south": 0}}]

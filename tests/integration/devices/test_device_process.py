@@ -28,8 +28,6 @@ from localcloud.tests.helpers.waiting import LONG_PAUSE, eventually
 from tests.helpers.cloud.session import DeployedApi
 from tests.helpers.project import ROOT
 
-pytestmark = pytest.mark.slow
-
 TASK = "porch"
 PHOTOGRAPHS = Path(skimage.__file__).parent / "data"
 
@@ -124,6 +122,7 @@ def machine(api: DeployedApi, tmp_path: Path) -> Machine:
     return Machine(api, tmp_path / "device", tmp_path / "pictures", tmp_path / "log")
 
 
+@pytest.mark.quick
 def test_a_devices_life(api: DeployedApi, machine: Machine) -> None:
     connection, outputs = api.cloud.connection, api.outputs
     dynamodb = connection.client("dynamodb")

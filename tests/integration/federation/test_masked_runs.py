@@ -2,8 +2,6 @@
 
 from pathlib import Path
 
-import pytest
-
 from edgetrain.device.api import DeviceApi
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.sdk.runs.documents import RunDocument
@@ -33,7 +31,6 @@ def test_a_masked_run_makes_the_models_of_a_plain_one(player: Player, tmp_path: 
     assert verify_run(player.federation.runs, player.federation.models, "secure-True").verified
 
 
-@pytest.mark.slow
 def test_the_deployed_mask_keeper_adds_the_noise_of_a_private_run(player: Player) -> None:
     player.data(clients=4, seed=11)
     privacy = {"clip_norm": 0.5, "noise_multiplier": 1.0}

@@ -66,7 +66,6 @@ def test_a_run_protects_examples_from_its_input_alone_and_is_proven(player: Play
     assert player.document("examples").status == "SUCCEEDED"
 
 
-@pytest.mark.slow
 def test_a_run_keeps_room_for_its_rounds_until_it_is_stopped(player: Player, tmp_path: Path) -> None:
     import_task(player.federation, get_task(TASK), DATA, model=MODEL, progress=lambda _: None)
     try:

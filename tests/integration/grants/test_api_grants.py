@@ -1,6 +1,6 @@
 """Every permission of the API's functions is necessary: without any single statement, its route fails.
 
-`make test-slow` checks a sample (`--grant-seed`), `make test-grants` all statements.
+`make test-all` checks a sample (`--grant-seed`), `make test-grants` all statements.
 """
 
 import time

@@ -1,6 +1,6 @@
 """Every permission is necessary: without any single statement, a run with all features fails.
 
-`make test-slow` checks a sample (`--grant-seed`), `make test-grants` all statements.
+`make test-all` checks a sample (`--grant-seed`), `make test-grants` all statements.
 """
 
 from typing import Final

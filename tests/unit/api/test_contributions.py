@@ -7,7 +7,6 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-import boto3
 import pytest
 from jsonschema import Draft202012Validator
 
@@ -32,7 +31,7 @@ from edgetrain.stores.rows import TableRows, row_key
 from tests.helpers.api.contributing import BROWSER, EVENTS, GLOBAL, SPEC, SPECS, START, WAIT, Cloud, update_of
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext
-from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
 from tests.helpers.fakes.updates import encode, specs_of
 
@@ -40,8 +39,8 @@ from tests.helpers.fakes.updates import encode, specs_of
 @pytest.fixture(scope="module")
 def dynamodb() -> Iterator[Any]:
     """Return moto's DynamoDB, which implements conditions and transactions."""
-    with fake_aws():
-        yield boto3.client("dynamodb", "eu-central-1", aws_access_key_id="x", aws_secret_access_key="x")
+    with fake_dynamodb() as client:
+        yield client
 
 
 @pytest.fixture
@@ -98,6 +97,7 @@ def test_without_work_a_client_learns_when_to_ask_again(cloud: Cloud) -> None:
     assert (answer.status, answer.headers["Retry-After"]) == (204, str(limits.LIVE_PAUSE_SECONDS))
 
 
+@pytest.mark.slow
 def test_who_has_done_its_part_leaves_the_api_to_the_others(cloud: Cloud) -> None:
     cloud.open(seats=1)
     for number in range(148):

@@ -9,7 +9,6 @@ from itertools import product
 from operator import getitem
 from typing import Any
 
-import boto3
 import pytest
 from jsonschema import Draft202012Validator
 
@@ -35,7 +34,7 @@ from tests.helpers.api.every_route import BODIES, FOR_DEVICES, GOLDEN, OPERATION
 from tests.helpers.api.gateway import Api
 from tests.helpers.api.openapi import schema_of
 from tests.helpers.fakes.api import FakeContext, detector
-from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, MemoryTasks, create_state_table
 from tests.helpers.fakes.devices import Deployment
 from tests.helpers.fakes.feedback import PICTURE, waiting_feedback
@@ -56,8 +55,7 @@ def routes() -> Iterator[dict[str, Route]]:
     feedback = GOLDEN["GET /feedback/{task}/{id}"]["pathParameters"]["id"]
     people.feedback.store.add(waiting_feedback(feedback), PICTURE, media_type="image/jpeg")
     devices.roll_out(1)
-    with fake_aws():
-        dynamodb: Any = boto3.client("dynamodb", "eu-central-1", aws_access_key_id="x", aws_secret_access_key="x")
+    with fake_dynamodb() as dynamodb:
         create_state_table(dynamodb, "ledger")
         rounds = Rounds(DynamoTickets(dynamodb, "ledger"), MemoryTasks(), Bucket(), Bucket(), lambda: START)
         state_table = DynamoDevices(TableRows(dynamodb, "ledger"))

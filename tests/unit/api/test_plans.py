@@ -116,6 +116,7 @@ def test_a_run_of_sites_has_the_epsilon_that_it_will_be_charged_but_no_estimate(
     assert found["privacy"]["epsilon"] == console.world.cohort_record().privacy.epsilon
 
 
+@pytest.mark.tensorflow
 def test_the_time_is_measured_briefly_and_without_reading_an_example(monkeypatch: pytest.MonkeyPatch) -> None:
     federation = memory_federation()
     import_data(federation, Digits(), Split(clients=5, alpha=0.5, seed=3))

@@ -152,6 +152,7 @@ def test_rows_with_a_strategy_and_a_result_are_searched_and_sorted_among_earlier
     assert reads == {run.run_id for run in found.runs}
 
 
+@pytest.mark.slow
 def test_a_thousand_earlier_runs_cost_the_reads_of_one_page(api: Api) -> None:
     """Their rows have no result, so the order by result reads each run once, over several requests."""
     for number in range(1000):

@@ -51,6 +51,7 @@ def test_every_file_is_a_network_of_one_group():
     assert files == sorted([*FILES, DENSE, "leaf"])
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(("name", "parameters"), [("118k", 117_694), ("gru", 42_006), ("lstm", 817_872)])
 def test_a_network_has_a_task_file(tmp_path, name, parameters):
     assert runpy.run_path(str(step_build.task_file(name, tmp_path)))["model"]().count_params() == parameters
@@ -119,6 +120,7 @@ def test_the_page_gets_a_network_and_keeps_the_settings(tmp_path, monkeypatch):
     assert pages.standing(page, "step_settings") == untouched
 
 
+@pytest.mark.slow
 def test_a_failed_build_gives_its_reason(tmp_path):
     (tmp_path / "odd.py").write_text("model = 3\n")
     with pytest.raises(step_build.ProcessFailed, match=r"odd\.py does not define a task"):
@@ -131,6 +133,7 @@ def test_every_other_round_has_the_reverse_order():
     assert times == {"seconds": {"a": [0, 3, 4], "b": [1, 2, 5]}, "cpu_seconds": {"a": [1] * 3, "b": [1] * 3}}
 
 
+@pytest.mark.slow
 def test_only_the_bytes_of_the_program_must_be_equal():
     row = compared({f"torch {ALL}": ("7", "other")})
     assert (row["multiply_adds"], row["steps"]) == (5, 2)
@@ -158,6 +161,7 @@ def test_a_worker_replies_only_when_its_threads_rest(monkeypatch, capsys):
     assert (used, capsys.readouterr().out) == ([], "{}\n")
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("shape", "stack", "first", "others"),
     [
@@ -175,6 +179,7 @@ def test_multiply_adds_are_those_of_the_definitions(shape, stack, first, others)
     assert multiply_adds(Sequential([Input(shape), *stack(layers)])) == 2 * first + 3 * others
 
 
+@pytest.mark.tensorflow
 def test_attention_in_a_layer_of_the_user_is_counted():
     from benchmarks.networks import text_transformer
     from benchmarks.step_count import multiply_adds

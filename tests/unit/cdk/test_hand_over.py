@@ -131,6 +131,7 @@ def test_the_longest_run_of_usual_rounds_is_taken() -> None:
     hand_over.check_length(RunInput(task="toy", rounds=10_000, clients_per_round=1_000))
 
 
+@pytest.mark.slow
 def test_300_rounds_with_a_limit_of_50_are_six_executions(bench: Bench) -> None:
     """tests/faults/test_long_run.py does the same with real clients."""
     rounds = Rounds(bench, rounds=300, share=50, tiles=1)

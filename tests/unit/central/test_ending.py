@@ -26,6 +26,8 @@ from edgetrain.runtime.frozen import Measured
 from tests.helpers.central import ARN
 from tests.helpers.fakes.sagemaker import ENDPOINT
 
+pytestmark = pytest.mark.tensorflow
+
 POINTER = "models/digits/served.json"
 
 

@@ -66,6 +66,7 @@ def playing(process, deployment, monkeypatch):
     return made
 
 
+@pytest.mark.slow
 def test_the_whole_demonstration(edgetrain_, playing, tmp_path):
     out = tmp_path / "demo"
     outcome = edgetrain_("demo", "--out", str(out))
@@ -91,12 +92,14 @@ def test_the_whole_demonstration(edgetrain_, playing, tmp_path):
     ]
 
 
+@pytest.mark.slow
 def test_json_is_the_summary(edgetrain_, playing, tmp_path):
     outcome = edgetrain_("demo", "--out", str(tmp_path), "--json")
     assert outcome.document == json.loads((tmp_path / "summary.json").read_text())
     assert "Try next" in outcome.stderr
 
 
+@pytest.mark.slow
 def test_too_low_an_accuracy_is_a_failure_with_everything_kept(edgetrain_, playing, tmp_path):
     playing.with_accuracies(0.5, 0.89)
     outcome = edgetrain_("demo", "--out", str(tmp_path))
@@ -166,12 +169,14 @@ def draw(rounds, folder, central=CENTRAL.metrics):
     return plot.draw_rounds(rounds, folder, title="T", held_out=360, aim=0.9, central=central)
 
 
+@pytest.mark.slow
 def test_the_same_run_gives_the_same_picture(rounds, tmp_path):
     (tmp_path / "again").mkdir()
     first, second = draw(rounds, tmp_path), draw(rounds, tmp_path / "again")
     assert [path.read_bytes() for path in first] == [path.read_bytes() for path in second]
 
 
+@pytest.mark.slow
 def test_a_single_round_can_be_drawn(rounds, tmp_path):
     bare = replace_all(rounds[:1], train_loss=None)
     png, svg = draw(bare, tmp_path, central={})

@@ -388,6 +388,7 @@ def test_a_missing_package(monkeypatch) -> None:
     assert (result.level, result.do) == ("warn", install_command())
 
 
+@pytest.mark.slow
 def test_without_the_functions_python_there_is_no_bytecode(monkeypatch) -> None:
     monkeypatch.setattr(machine, "AWS_PYTHON", "3.99")
     result = machine.bytecode()
@@ -421,6 +422,7 @@ def test_services_are_known_to_boto3() -> None:
     assert set(account.SERVICES) <= known
 
 
+@pytest.mark.slow
 def test_it_checks_the_defaults_of_a_deployment() -> None:
     """The command line does not import the stacks, so their defaults are compared here."""
     from stacks.central_settings import DEFAULT_INSTANCE

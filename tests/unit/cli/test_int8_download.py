@@ -20,6 +20,8 @@ from tests.helpers.cli.devices import cloud  # noqa: F401 (a fixture)
 from tests.helpers.fakes import squares
 from tests.helpers.fakes.devices import API
 
+pytestmark = pytest.mark.tensorflow
+
 WORDS = ("models", "download", "squares", "--format", "int8")
 
 

@@ -63,6 +63,7 @@ def test_an_option_and_a_variable_with_the_home_folder(edgetrain_, process, monk
     assert edgetrain_("status", "--json").document["data_dir"] == f"{tmp_path}/numbers"
 
 
+@pytest.mark.tensorflow
 def test_a_task_of_ones_own_in_the_home_folder(edgetrain_, monkeypatch, tmp_path):
     monkeypatch.setenv("HOME", str(tmp_path))
     assert edgetrain_("tasks", "new", "porch", "--out=~/porch.py").code == 0

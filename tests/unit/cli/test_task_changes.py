@@ -18,6 +18,8 @@ from tests.helpers.cli.outcome import Outcome
 from tests.helpers.fakes.federation import play
 from tests.helpers.fakes.tasks import replace_builds, write_tables
 
+pytestmark = pytest.mark.tensorflow
+
 Edgetrain = Callable[..., Outcome]
 
 

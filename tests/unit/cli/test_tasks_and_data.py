@@ -74,6 +74,7 @@ def test_new_shows_the_file_and_the_next_command(edgetrain_, tmp_path):
     assert (again.code, again.sentence) == (2, f"{file} exists already: choose another name")
 
 
+@pytest.mark.tensorflow
 def test_a_task_of_ones_own_by_its_file(edgetrain_, federation, flowers, tmp_path):
     assert edgetrain_("tasks", "show", flowers, "--json").document["name"] == "flowers"
     outcome = edgetrain_("tasks", "build", flowers, "--model", "dense", "--out", str(tmp_path / "built"))
@@ -93,6 +94,7 @@ def test_a_task_of_ones_own_by_its_file(edgetrain_, federation, flowers, tmp_pat
     assert f"edgetrain federate --task {flowers}" in edgetrain_(*words[:-1]).stderr
 
 
+@pytest.mark.tensorflow
 def test_a_task_shows_the_size_of_an_update(edgetrain_, tmp_path):
     file = tmp_path / "porch.py"
     file.write_text(
@@ -107,6 +109,7 @@ def test_a_task_shows_the_size_of_an_update(edgetrain_, tmp_path):
     assert edgetrain_("tasks", "show", "digits", "--json").document["sent"] is None
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("first", "then", "wanted"),
     [
@@ -136,6 +139,7 @@ def stones(tmp_path, monkeypatch):
     return ("data", "import", "--task", "stones", "--csv", str(tables))
 
 
+@pytest.mark.tensorflow
 def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
     outcome = edgetrain_(*stones, "--json")
     assert outcome.document["examples_per_label"].keys() == {"flint", "marble"}
@@ -153,6 +157,7 @@ def test_tables_without_a_task_get_one(edgetrain_, federation, stones):
     assert current_program(federation.models, "stones") is not None
 
 
+@pytest.mark.tensorflow
 def test_folders_of_pictures_get_a_task(edgetrain_, federation, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for client, label in product(("north", "south"), ("oak", "birch")):
@@ -166,6 +171,7 @@ def test_folders_of_pictures_get_a_task(edgetrain_, federation, tmp_path, monkey
     assert 'labels = ("birch", "oak")' in Path("trees.py").read_text()
 
 
+@pytest.mark.tensorflow
 def test_a_proposal_is_removed_if_its_import_fails(edgetrain_, process, stones):
     assert edgetrain_(*stones).code != 0
     assert list(Path().iterdir()) == []
@@ -295,6 +301,7 @@ def test_import_leaf(edgetrain_, federation, tmp_path):
     assert "source: LEAF" in words
 
 
+@pytest.mark.slow
 def test_import_generated_writers(edgetrain_, federation):
     words = ("data", "import", "--task", "femnist", "--generate-writers", "2", "--seed")
     document = edgetrain_(*words, "3", "--json").document

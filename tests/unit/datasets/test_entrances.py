@@ -147,6 +147,7 @@ print(*{name.partition(".")[0] for name in sys.modules})
 """
 
 
+@pytest.mark.slow
 def test_a_device_reads_with_the_libraries_of_its_installation(tmp_path):
     arguments = []
     for name in ("arrays", "tables", "classes", "coco", "voc", "yolo"):

@@ -46,6 +46,7 @@ def test_images_are_ink_on_white_in_steps_of_a_byte():
     assert edge.mean() > 0.99, "and a white border"
 
 
+@pytest.mark.slow
 def test_a_writer_depends_only_on_the_seed_and_its_number():
     first, again, more = writers(3), writers(3), writers(9)
     for number in range(3):
@@ -57,6 +58,7 @@ def test_a_writer_depends_only_on_the_seed_and_its_number():
     assert not np.array_equal(first.writer(0)[1], writers(3, seed=1).writer(0)[1])
 
 
+@pytest.mark.slow
 def test_numbers_of_samples_are_spread_as_leafs():
     """LEAF has 805,263 samples of 3,550 writers: mean 226.83, standard deviation 88.94."""
     rng = np.random.default_rng(0)

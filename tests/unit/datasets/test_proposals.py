@@ -210,6 +210,7 @@ def test_tables_from_which_no_task_follows(folder, names, rows, label, sentence)
         survey_tables(tables_in(folder(names, rows), label))
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(("labels", "kind"), [(["b", 'a "1"'] * 4, "classification"), ([1.5, 2.5] * 4, "regression")])
 def test_the_proposed_file_is_a_task_that_reads_these_tables(folder, tmp_path, labels, kind):
     rows = _rows(labels, [[1.5, '"); import os #' * 10], ["", "\\"], [2.5, "two\nlines"], [2.5, "\\"]])

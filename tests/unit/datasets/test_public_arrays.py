@@ -124,6 +124,7 @@ def test_arguments_are_refused_by_name(folder, name, arguments, sentence):
         edgetrain.datasets.load(name, **arguments)
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("name", NAMES)
 def test_a_new_task_fits_and_gets_the_examples_of_load(folder, name):
     task, source = opened("fresh", dataset=name, seed=2)
@@ -150,6 +151,7 @@ def test_the_description_names_the_division(folder):
     assert import_command("t", {**one, "seed": 4}).endswith("--task t --dataset mnist --clients 3 --alpha 0.3 --seed 4")
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("task", "options", "sentence"),
     [

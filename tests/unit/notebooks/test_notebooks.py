@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from notebooks.strip import FOLDER, main, stripped
+from notebooks.strip import FOLDER, strip_all, stripped
 
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 
@@ -30,6 +30,6 @@ def test_outputs_are_removed_and_the_text_stays(monkeypatch, tmp_path):
     file = tmp_path / "run.ipynb"
     file.write_text(json.dumps(notebook))
     monkeypatch.setattr("notebooks.strip.FOLDER", Path(tmp_path))
-    main()
+    strip_all()
     assert file.read_text() == clean
     assert '"parameters"' in clean, "tags stay: by this one others find the cell with the numbers"

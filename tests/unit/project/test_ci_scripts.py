@@ -48,12 +48,17 @@ def test_macos_gets_the_same_targets_but_those_that_need_linux(tmp_path_factory)
         "run", "--all"
     )
     assert (linux.code, macos.code) == (0, 0)
-    on_linux, on_macos = (set(done.calls[-1].split()) for done in (linux, macos))
+    on_linux, on_macos = ({word for call in done.calls for word in call.split()} for done in (linux, macos))
     assert on_linux - on_macos == {"--output-sync=target", "test-platforms"}
-    assert on_macos - on_linux == {"platform-posix"}
+    assert on_macos - on_linux == {"part-platform-posix"}
 
 
 def test_an_unknown_option_runs_nothing(tmp_path):
     done = Machine(tmp_path).run("run", "--everything")
     assert (done.code, done.calls) == (2, [])
-    assert "'--everything': expected nothing, or --all" in done.errors
+    assert "'--everything': expected nothing, --all, or the name of one job" in done.errors
+
+
+def test_a_failed_stage_fails_the_run_after_the_others(tmp_path):
+    done = Machine(tmp_path, failing="test").run("run")
+    assert (done.code, done.calls[-2:]) == (1, ["make test", "make test-changed"])

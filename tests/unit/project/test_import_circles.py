@@ -3,6 +3,7 @@
 from graphlib import CycleError, TopologicalSorter
 
 import grimp
+import pytest
 
 from tests.helpers.project import OURS
 
@@ -16,6 +17,7 @@ def circle_in(graph: grimp.ImportGraph) -> list[str]:
     return []
 
 
+@pytest.mark.slow
 def test_there_is_no_import_circle() -> None:
     graph = grimp.build_graph(*OURS, exclude_type_checking_imports=True, cache_dir=None)
     assert circle_in(graph) == []

@@ -1,64 +1,57 @@
-"""The Makefile's targets select the right tests and wait for their packages, and CI runs every test once."""
+"""The Makefile's targets select the right tests and wait for their packages, and CI runs every part once."""
 
 import os
-import shlex
 import subprocess
 import sys
 
 import pytest
+import yaml
 
 from tests.helpers.fakes.machine import Machine
 from tests.helpers.project import ROOT
+from tests.parts.table import PARTS, TARGETS, choose_parts
 
 
 def dry_run(*words):
     """Return the commands that make would run."""
-    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "COVERED")}
+    environment = {name: value for name, value in os.environ.items() if name not in ("MAKEFLAGS", "SINCE", "JOBS")}
     command = ["make", "--dry-run", *words]
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout
 
 
-def pytest_calls(*targets):
-    """Return the marks and the test files of each call of pytest that the targets would make."""
-    lines = dry_run(*targets)
-    calls = [shlex.split(line.partition(" -m pytest ")[2]) for line in lines.splitlines() if " -m pytest " in line]
-    return [(words[words.index("-m") + 1] if "-m" in words else "", files_of(words)) for words in calls]
+def queued(*targets):
+    """Return the names that the targets give to the runner of parts."""
+    calls = [line.partition(" -m tests.parts ")[2].split() for line in dry_run(*targets).splitlines()]
+    return [word for words in calls for word in words if not word.startswith("-")]
 
 
-def files_of(words):
-    chosen = [ROOT / word for word in words if word.startswith(("tests/", "localcloud/"))]
-    ignored = [ROOT / word.removeprefix("--ignore=") for word in words if word.startswith("--ignore=")]
-    found = [file for path in chosen for file in (path.rglob("test_*.py") if path.is_dir() else [path])]
-    return [file for file in found if not any(map(file.is_relative_to, ignored))]
+def parts_of_ci(folder, *words):
+    """Return the parts that `.ci/run` runs, if all has changed."""
+    calls = [call.split()[1:] for call in Machine(folder).run("run", *words).calls if call.startswith("make ")]
+    stages = [queued(*targets) for targets in calls if not targets[0].startswith("-")]
+    return sorted(part.name for names in stages for part in choose_parts(names))
 
 
-@pytest.mark.parametrize(("target", "marks"), [("test", "not slow"), ("test-slow", "slow"), ("coverage", "")])
-def test_a_target_selects_by_marks(target, marks):
-    assert {found for found, _ in pytest_calls(target)} == {marks}
+def test_targets_and_parts_share_one_queue():
+    assert queued(*TARGETS, "part-faults") == [*TARGETS, "faults"]
 
 
-def not_run_once(folder, *options):
-    """Return the names of the test files that `.ci/run` does not run exactly once, with the marks by which it selects them."""
-    targets = [word for word in Machine(folder).run("run", *options).calls[-1].split()[1:] if not word.startswith("-")]
-    selected = {file: [] for file in files_of(["tests/", "localcloud/tests"])}
-    for marks, files in pytest_calls(*targets):
-        for file in files:
-            selected[file].append(marks)
-    return {
-        f"{file.parent.name}/{file.stem}": marks
-        for file, marks in selected.items()
-        if marks not in ([""], ["not slow", "slow"])
-    }
+def test_ci_runs_every_part_once(tmp_path):
+    assert parts_of_ci(tmp_path, "--all") == sorted(PARTS)
 
 
-def test_ci_runs_every_test_once(tmp_path):
-    assert not_run_once(tmp_path, "--all") == {}
+def test_by_default_ci_runs_the_checks_then_make_test_and_then_the_others(tmp_path):
+    assert Machine(tmp_path).run("run").calls[1:] == [
+        "make --jobs=3 --keep-going --output-sync=target lint lint-ci docs demo demo-see",
+        "make test",
+        "make test-changed",
+    ]
 
 
-def test_by_default_ci_leaves_out_only_the_longest_checks(tmp_path):
-    longest = ("demo_central", "photographs", "cdk", "notebooks", "demos", "the_loop", "fine_tuning")
-    expected = ["platforms/test_arm64", "platforms/test_browsers", *(f"walkthroughs/test_{name}" for name in longest)]
-    assert not_run_once(tmp_path) == {name: [] for name in expected}
+def test_on_github_each_part_is_a_job(tmp_path):
+    jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
+    assert sorted(jobs["linux"]["strategy"]["matrix"]["job"]) == sorted(["checks", *PARTS])
+    assert parts_of_ci(tmp_path, "faults") == ["faults"]
 
 
 def test_pytest_collects_the_tests_of_platforms_only_by_name():
@@ -66,10 +59,6 @@ def test_pytest_collects_the_tests_of_platforms_only_by_name():
     command = [sys.executable, "-m", "pytest", "--collect-only", "--quiet", *others, "tests"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == pytest.ExitCode.NO_TESTS_COLLECTED, done.stdout
-
-
-def test_apples_make_gets_no_option_that_it_lacks():
-    assert "--output-sync" not in dry_run("test", ".FEATURES=target-specific order-only jobserver")
 
 
 def test_the_default_python_is_the_first_of_a_supported_version(tmp_path, monkeypatch):

@@ -91,6 +91,7 @@ def misplaced(path: str, names: Names) -> set[str]:
     return found | (names.used - names.defined - shared(path.partition("/")[0]) - OF_OTHERS)
 
 
+@pytest.mark.slow
 def test_private_names_are_only_in_their_modules() -> None:
     assert HOMES.keys() <= sources().keys()
     found = {path: wrong for path, names in sources().items() if (wrong := misplaced(path, names))}

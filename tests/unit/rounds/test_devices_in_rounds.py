@@ -6,7 +6,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-import boto3
 import numpy as np
 import pytest
 
@@ -22,8 +21,8 @@ from edgetrain.federated.protocol.features import CODE, FEATURES
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.stores.rows import row_key
 from edgetrain.support.p256 import new_key
-from tests.helpers.fakes.aws import fake_aws
-from tests.helpers.fakes.contributions import masked_of, one_at_a_time, update_of
+from tests.helpers.fakes.aws import fake_dynamodb
+from tests.helpers.fakes.contributions import masked_of, update_of
 from tests.helpers.fakes.programs import CENTRED, SPEC, CentredProgram, ToyPrograms
 from tests.helpers.fakes.stores import MemoryTickets
 from tests.helpers.rounds.federation import RUN, put_program
@@ -33,8 +32,8 @@ from tests.helpers.rounds.mixed import Mixed, make_mixed
 @pytest.fixture
 def dynamodb() -> Iterator[Any]:
     """Return moto's table, whose conditions and transactions are like DynamoDB's."""
-    with fake_aws():
-        yield one_at_a_time(boto3.client("dynamodb", "eu-central-1", aws_access_key_id="x", aws_secret_access_key="x"))
+    with fake_dynamodb() as client:
+        yield client
 
 
 @pytest.fixture

@@ -4,11 +4,12 @@ import numpy as np
 import pytest
 
 from edgetrain.runtime.program import TrainingProgram
-from tests.helpers.models.networks import Exported, exported
 
 
 @pytest.fixture(scope="session")
-def network() -> Exported:
+def network():
+    from tests.helpers.models.networks import exported  # only its tests may import TensorFlow
+
     return exported("two-pooled-convolutions")
 
 

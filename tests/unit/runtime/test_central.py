@@ -88,6 +88,7 @@ def curve(program, network, data, plan, marks, settings=SETTINGS):
     )
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("optimizer", ["sgd", "adam"])
 def test_it_is_the_clients_own_arithmetic(program, network, examples, optimizer) -> None:
     """Two epochs of a client with all examples and the same random generator produce the same model, and identical metrics."""
@@ -101,6 +102,7 @@ def test_it_is_the_clients_own_arithmetic(program, network, examples, optimizer)
     assert [point.seconds for point in found] == [0, 1, 2, 3]
 
 
+@pytest.mark.tensorflow
 def test_a_batch_that_is_larger_than_the_data_is_all_of_it(program, network, examples) -> None:
     data = examples(10)
     found = curve(program, network, data, Plan(64, 0.05, 0.05), (10, 20))
@@ -110,6 +112,7 @@ def test_a_batch_that_is_larger_than_the_data_is_all_of_it(program, network, exa
     assert found[1].metrics["loss"] == pytest.approx(evaluate(program, outcome.weights, *data)["loss"], rel=1e-5)
 
 
+@pytest.mark.tensorflow
 def test_the_rate_of_each_step_is_the_plans(program, network, examples) -> None:
     """In a very long warm-up from a rate of zero, the first step changes nothing, and the second one does."""
     data = examples(8)
@@ -117,6 +120,7 @@ def test_the_rate_of_each_step_is_the_plans(program, network, examples) -> None:
     assert found[1].metrics == found[0].metrics != found[2].metrics
 
 
+@pytest.mark.tensorflow
 def test_interrupted_training_is_reported_after_its_last_point(program, network, examples) -> None:
     x, y = examples(8)
     x[3] = np.inf

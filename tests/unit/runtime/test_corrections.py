@@ -15,6 +15,8 @@ from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.keras_files import keras_model
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.mark.parametrize(("momentum", "pull"), [(None, 0.0), (0.9, 0.0), (None, 0.5)])
 def test_a_correction_is_a_term_of_the_loss(momentum, pull):

@@ -13,6 +13,8 @@ from edgetrain.runtime.metrics.evaluation import cross_entropy, evaluate
 from edgetrain.tasks.registry import get_task
 from tests.helpers.models.networks import exported
 
+pytestmark = pytest.mark.tensorflow
+
 
 def test_the_cross_entropy_by_hand():
     logits = np.log(np.array([[1, 2, 1], [5, 1, 4]], np.float32))

@@ -87,6 +87,7 @@ def test_a_private_simulation_names_once_what_only_gets_noise_and_publishes_no_w
     ]
 
 
+@pytest.mark.slow
 def test_another_initial_seed_keeps_the_programs_frozen_weights(tmp_path: Path) -> None:
     first = "first = initial_weights\ninitial_weights = lambda: first() | {'kernel': np.random.rand(3, 2)}\n"
     result = simulated(tuned(tmp_path, FROZEN + first), initial_seed=5, progress=False)

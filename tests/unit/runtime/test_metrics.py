@@ -58,6 +58,7 @@ def test_every_named_metric_can_be_measured():
     assert CLASS_METRICS.keys() | NUMBER_METRICS.keys() | {"loss", "ap", "ap50"} == METRICS.keys()
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("name", sorted(NUMBER_METRICS))
 def test_numbers_have_kerass_metrics(numbers, name):
     truth, predicted = numbers
@@ -76,6 +77,7 @@ def test_a_number_that_never_differs(name, found):
     assert NUMBER_METRICS[name](truth, truth) == found
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     "name",
     [
@@ -93,6 +95,7 @@ def test_classes_have_kerass_metrics(classes, name):
     assert CLASS_METRICS[name](classes) == pytest.approx(kerass(named, truth, chances, **settings), rel=1e-4)
 
 
+@pytest.mark.tensorflow
 def test_classes_have_kerass_hinges(classes):
     truth = np.eye(classes.raw.shape[1])[classes.given]
     assert CLASS_METRICS["categorical_hinge"](classes) == pytest.approx(
@@ -129,6 +132,7 @@ def test_classes_have_scikit_learns_auc(classes):
     assert CLASS_METRICS["auc"](classes) == pytest.approx(found)
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("name", ["binary_accuracy", "binary_crossentropy", "hinge", "squared_hinge"])
 def test_several_labels_have_kerass_metrics(several, name):
     predicted = several.logits if "hinge" in name else sigmoid(several.logits)
@@ -165,6 +169,7 @@ def test_extreme_logits_overflow_nowhere():
         )
 
 
+@pytest.mark.tensorflow
 def test_a_single_logit_is_as_good_as_two():
     z = np.array([[2.0], [-1.0], [0.5]], np.float32)
     names = ("accuracy", "auc", "binary_crossentropy", "mse", "hinge")

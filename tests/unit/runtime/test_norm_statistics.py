@@ -9,6 +9,8 @@ from edgetrain.runtime.norm_statistics import with_statistics_of
 from edgetrain.runtime.program import TrainingProgram
 from tests.helpers.models.networks import BATCH, exported_of
 
+pytestmark = pytest.mark.tensorflow
+
 FIRST, SECOND = ("first/moving_mean", "first/moving_variance"), ("second/moving_mean", "second/moving_variance")
 
 

@@ -15,6 +15,8 @@ from edgetrain.tasks.compiled.optimizers import client_settings
 from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.keras_files import keras_model
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.mark.parametrize(
     ("kind", "settings"),

@@ -24,6 +24,8 @@ from edgetrain.tasks.compiler.variables import program_weights
 from tests.helpers.models.networks import described, exported_of
 from tests.helpers.models.training import dropped, normalised
 
+pytestmark = pytest.mark.tensorflow
+
 
 def private(clip_norm=1.0, noise=1.0, rate=1.0, **settings) -> ClientSettings:
     privacy = ExamplePrivacy(clip_norm=clip_norm, noise_multiplier=noise, sampling_rate=rate)

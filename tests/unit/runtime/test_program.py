@@ -8,6 +8,8 @@ from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.program import TrainingProgram
 from tests.helpers.models.networks import BATCH, exported
 
+pytestmark = pytest.mark.tensorflow
+
 
 def weight(spec, position, **changes):
     weights = list(spec.weights)

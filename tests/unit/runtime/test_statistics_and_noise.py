@@ -8,6 +8,8 @@ from edgetrain.runtime.program import TrainingProgram
 from tests.helpers.models.networks import BATCH, Exported, exported_of
 from tests.helpers.models.training import MOMENTUM, dropped, normalised
 
+pytestmark = pytest.mark.tensorflow
+
 MEAN, VARIANCE = "norm/moving_mean", "norm/moving_variance"
 
 

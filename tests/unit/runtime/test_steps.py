@@ -12,6 +12,8 @@ from edgetrain.tasks.compiler import variables
 from tests.helpers.models.networks import BATCH, tensorflow_step
 from tests.helpers.models.training import RATE, train
 
+pytestmark = pytest.mark.tensorflow
+
 CLOSE = {"rtol": 2e-4, "atol": 2e-6}
 
 

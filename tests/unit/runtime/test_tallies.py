@@ -246,6 +246,7 @@ def test_the_constant_box_fits_and_sites_keep_their_layout(classes, of_sites):
     assert metrics_of(spec, tally, constant_box=True).keys() == wanted
 
 
+@pytest.mark.tensorflow
 def test_a_real_program(network, program, examples):
     x, y = examples(33)
     tally = summed(program, x, y["y"], network.weights, (0, 5, None))

@@ -60,6 +60,7 @@ def threads_of(engine) -> int:
     return engine._about.threads if engine.name == "native" else len(engine._signatures)
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("engine", ["litert", "native"])
 @pytest.mark.parametrize(
     "settings", [{"mirror": True}, {"batch_size": 18, "optimizer": "adam"}, {"views": True}, PRIVATE], ids=str

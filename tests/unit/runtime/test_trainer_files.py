@@ -39,6 +39,7 @@ def simulated(file: Path, **options) -> list[float]:
     return result.weights["bias"].tolist()
 
 
+@pytest.mark.slow
 def test_every_module_finds_the_named_files_and_not_those_of_the_current_folder(tmp_path: Path, monkeypatch) -> None:
     file, notes = trainer_in(tmp_path / "app"), []
     monkeypatch.chdir(trainer_in(tmp_path / "other", config="7").parent)

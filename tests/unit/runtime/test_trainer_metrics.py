@@ -143,6 +143,7 @@ evaluate = lambda weights, data: {"loss": 2.0, "size_score": len(data[0][0])}
     assert program_of(tmp_path, READING + "labels = range(3)").spec.evaluated == ()
 
 
+@pytest.mark.slow
 def test_memory_does_not_grow_with_the_answers_and_a_buffer_may_be_reused(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(answering, "PIECE", 2**13)
     source = """labels = range(2)
@@ -198,6 +199,7 @@ def test_answers_that_are_not_finite_are_a_diverged_model(tmp_path: Path, answer
         measured(tmp_path, "labels = range(2)", [(answers, [0, 1])])
 
 
+@pytest.mark.slow
 def test_arrays_with_a_class_for_each_pixel(tmp_path: Path) -> None:
     x = RNG(0).normal(size=(30, 4, 4)).astype(np.float32)
     y = (x + RNG(1).normal(size=x.shape) > 1).astype(int)

@@ -9,6 +9,8 @@ from edgetrain.tasks.compiler import variables
 from tests.helpers.models.networks import BATCH, tensorflow_step
 from tests.helpers.models.training import RATE, train
 
+pytestmark = pytest.mark.tensorflow
+
 
 def settings(batch_size=BATCH, epochs=1, learning_rate=RATE):
     return ClientSettings(epochs=epochs, batch_size=batch_size, learning_rate=learning_rate)

@@ -17,6 +17,8 @@ from edgetrain.runtime.steps import examples_trained
 from edgetrain.tasks.compiler.building import build_program
 from tests.helpers.models.viewed import Tiny, spied
 
+pytestmark = pytest.mark.tensorflow
+
 PRIVATE = {"steps": 3, "example_privacy": ExamplePrivacy(clip_norm=1, noise_multiplier=1, sampling_rate=1)}
 
 

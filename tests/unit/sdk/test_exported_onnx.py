@@ -170,6 +170,7 @@ def attached(folder: Path, typed: str):
     return attach_onnx(session.federation, manifest, exporter_of(session, manifest, typed), compare="/" in typed)
 
 
+@pytest.mark.slow
 def test_a_simulations_result_and_folder_predict(tmp_path: Path) -> None:
     result = simulated(tmp_path, TRAINER + ONNX_EXPORT)
     by_file = Models(session_of(tmp_path, [])).predict(tmp_path / "toy.py", X)
@@ -177,6 +178,7 @@ def test_a_simulations_result_and_folder_predict(tmp_path: Path) -> None:
         np.testing.assert_allclose(found.values, softmax(ANSWERS), atol=1e-6)
 
 
+@pytest.mark.slow
 def test_without_a_model_every_request_gets_the_remedy(tmp_path: Path) -> None:
     result, session = simulated(tmp_path, TRAINER), session_of(tmp_path, [])
     models, remedy = Models(session), r"give the trainer an export\(weights, folder\) that writes model.onnx"
@@ -194,6 +196,7 @@ def test_without_a_model_every_request_gets_the_remedy(tmp_path: Path) -> None:
         check_combinations(Draft(RunInput(task="toy", promote=True), "deployment", spec_of()))
 
 
+@pytest.mark.slow
 def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: Path, monkeypatch) -> None:
     simulated(tmp_path, TRAINER)
     (file := tmp_path / "toy.py").write_text(TRAINER + ONNX_EXPORT)

@@ -38,7 +38,8 @@ from tests.helpers.fakes.api import FakeVersions
 from tests.helpers.fakes.federation import MemoryExecutions
 from tests.helpers.fakes.stores import memory_stores
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.tensorflow
+
 CLIENTS, INCOME, ROWS, WORD = 30, 5_000_000, 437, "astronaut"
 PUBLIC = {
     "bounds": ["income=0:100000", "age=18:70"],

@@ -49,6 +49,7 @@ def test_twice_the_rounds_are_twice_the_bytes(world: Ticking) -> None:
     assert (many.update_bytes, many.seconds) == (2 * few.update_bytes, pytest.approx(2 * few.seconds, rel=0.01))
 
 
+@pytest.mark.tensorflow
 def test_without_a_recorded_run_a_step_is_measured() -> None:
     federation = memory_federation()
     import_data(federation, Digits(), Split(clients=5, alpha=0.5, seed=3))

@@ -6,6 +6,8 @@ from keras import Input, Sequential, layers
 
 import edgetrain
 
+pytestmark = pytest.mark.tensorflow
+
 
 def examples(count: int, seed: int):
     x = np.random.default_rng(seed).standard_normal((count, 4), np.float32)

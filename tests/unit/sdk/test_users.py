@@ -38,6 +38,7 @@ def names(sign_in) -> list[str]:
     return [member.name for member in (*everybody.people, *everybody.machines)]
 
 
+@pytest.mark.slow
 def test_a_machine_user_is_no_person_of_a_group(sign_in):
     users.add_machine(sign_in, "scanner", ("contribute",))
     for group, scope in (("reviewers", "review"), ("admins", "admin")):

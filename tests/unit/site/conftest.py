@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-import boto3
 import numpy as np
 import pytest
 
@@ -14,7 +13,7 @@ from edgetrain.stores.fleet.tickets import DynamoTickets
 from edgetrain.stores.rows import TableRows
 from edgetrain.stores.state_table import DynamoStateTable
 from edgetrain.support.p256 import new_key
-from tests.helpers.fakes.aws import fake_aws
+from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import Bucket, create_state_table
 from tests.helpers.fakes.stores import MemoryStore
 from tests.helpers.rounds.federation import put_program
@@ -24,8 +23,7 @@ from tests.helpers.sites.operator import SITES, Operator, examples_of
 @pytest.fixture
 def empty() -> Iterator[Operator]:
     """Return an operator with a program and a mask keeper, but without data or sites."""
-    with fake_aws():
-        dynamodb = boto3.client("dynamodb", "eu-central-1", aws_access_key_id="x", aws_secret_access_key="x")
+    with fake_dynamodb() as dynamodb:
         create_state_table(dynamodb, "ledger")
         rows = TableRows(dynamodb, "ledger")
         stores = RoundStores(

@@ -468,6 +468,7 @@ def test_without_a_limit_the_task_is_that_of_an_import(tmp_path, label, learn):
     assert source == task_source(survey_tables(tables_in(pooled, label), learn))
 
 
+@pytest.mark.tensorflow
 def test_the_task_reads_each_sites_files_with_its_settings(tmp_path):
     frame = patients().rename(columns={"outcome": "died"}).assign(sample_weight=np.arange(300) / 7)
     american = frame.assign(seen=pd.to_datetime(frame.seen, dayfirst=True).dt.strftime("%m/%d/%Y"))
@@ -500,6 +501,7 @@ def test_a_label_that_cannot_be_learned_is_refused(tmp_path, label, learn, messa
         task_source_of(description, label, learn)
 
 
+@pytest.mark.tensorflow
 def test_names_from_sites_stay_text(tmp_path, capsys):
     name = '[red]"""\\N{x}\x1b[2J\nimport os'
     description = described(

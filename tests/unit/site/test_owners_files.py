@@ -230,6 +230,7 @@ def test_the_manual_has_every_setting_of_a_policy():
     assert {name for name in settings if f"`{name}`" not in page} == set()
 
 
+@pytest.mark.tensorflow
 def test_numbers_outside_the_range_of_a_built_task_are_refused(tmp_path):
     np.savez(tmp_path / "all.npz", x=np.full((60, 8, 8, 1), 16, np.float32), y=np.arange(60) % 10)
     with pytest.raises(DataFileInvalid, match="number 0 is 16: expected 0 to 1"):

@@ -16,6 +16,8 @@ from tests.helpers.rounds.federation import RUN, put_program
 from tests.helpers.sites.operator import SITES, Operator, examples_of
 from tests.helpers.sites.peers import pin_all
 
+pytestmark = pytest.mark.tensorflow
+
 POLICIES = ("plain", "keeper", "peers", "noise")
 TASK = """from edgetrain import TensorSpec
 

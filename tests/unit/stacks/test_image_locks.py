@@ -45,6 +45,7 @@ def imported(patterns: tuple[str, ...]) -> Iterator[tuple[str, str]]:
                     yield name, str(path.relative_to(ROOT))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("target", "patterns"), [("serve", SERVING_CONTEXT), ("train", TRAINING)])
 def test_every_package_that_is_imported_is_installed(target: str, patterns: tuple[str, ...]) -> None:
     installed = set(locked(ROOT / "requirements" / f"{target}.lock"))

@@ -122,6 +122,7 @@ def test_the_installer_knows_this_machine(command_of: InstallCommand, tmp_path: 
     assert not {"--platform", "--python-platform", "--python-version", "--implementation"} & set(command)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("has_uv", "first_word"), [(True, "error: "), (False, "ERROR: ")])
 def test_the_installers_reason_is_ours(
     has_uv: bool, first_word: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -144,6 +145,7 @@ def test_the_installers_reason_is_ours(
 # --- layers
 
 
+@pytest.mark.slow
 def test_a_layer_has_the_files_that_imports_need(installs: Installs, tmp_path: Path) -> None:
     archives = build_layers(AWS, PROJECT, tmp_path)
     assert "python/numpy/core.py" in names(archives.dependencies)
@@ -178,12 +180,14 @@ def test_licences_and_tags_stay() -> None:
     assert list(slim([*kept, *dropped], keep=("*",))) == kept
 
 
+@pytest.mark.slow
 def test_a_cached_layer_is_not_built_again(installs: Installs, tmp_path: Path) -> None:
     first = build_layers(AWS, PROJECT, tmp_path)
     assert build_layers(AWS, PROJECT, tmp_path) == first
     assert len(installs.asked) == 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changed", slow_except(["target", "lock", "machine"], "lock", "machine"))
 def test_what_a_layer_is_made_from_is_its_key(
     installs: Installs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, changed: str
@@ -230,6 +234,7 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, s
     return write
 
 
+@pytest.mark.slow
 def test_the_code_layer_is_named_by_its_content(
     installs: Installs, project: Callable[[str, str], None], tmp_path: Path
 ) -> None:
@@ -244,6 +249,7 @@ def test_the_code_layer_is_named_by_its_content(
     assert added == {"python/edgetrain/rounds/start_run.py"}
 
 
+@pytest.mark.slow
 def test_python_uses_the_bytecode_of_a_layer_without_reading_the_source(
     installs: Installs, project: Callable[[str, str], None], tmp_path: Path
 ) -> None:
@@ -271,6 +277,7 @@ def test_a_module_that_does_not_compile_is_named() -> None:
         with_bytecode({"python/broken.py": b"def"}, find_compiler(host_target().python))
 
 
+@pytest.mark.slow
 def test_a_missing_python_is_reported_and_its_layers_are_not_reused(
     installs: Installs,
     project: Callable[[str, str], None],
@@ -289,6 +296,7 @@ def test_a_missing_python_is_reported_and_its_layers_are_not_reused(
         assert {any(name.endswith(".pyc") for name in names(one)) for one in vars(archives).values()} == {has_bytecode}
 
 
+@pytest.mark.slow
 def test_a_missing_part_of_the_project_is_named(
     installs: Installs, project: Callable[[str, str], None], tmp_path: Path
 ) -> None:

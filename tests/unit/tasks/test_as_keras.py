@@ -24,6 +24,8 @@ from edgetrain.tasks.keras_files import save_keras
 from edgetrain.tasks.onnx_files import save_onnx
 from tests.helpers.fakes.tasks import edited
 
+pytestmark = pytest.mark.tensorflow
+
 RNG = np.random.default_rng(0)
 #: A batch of 32 is split, and the next one is short.
 COUNT, BATCH = 45, 32

@@ -8,6 +8,8 @@ from PIL import Image
 from edgetrain.tasks.backbones import SIDE, letters
 from edgetrain.tasks.registry import get_task
 
+pytestmark = pytest.mark.tensorflow
+
 #: Number of labelled examples for each digit.
 FEW = 3
 #: Height in pixels.

@@ -11,6 +11,8 @@ from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.compiler.variables import weight_specs
 from edgetrain.tasks.registry import get_task
 
+pytestmark = pytest.mark.tensorflow
+
 #: SHA-256 of program.tflite and, without the positions of the frozen model's weights and the range of inputs, of task.json.
 PROGRAMS = {
     ("digits", "cnn"): (

@@ -79,12 +79,14 @@ def test_a_load_that_fails_is_named_with_its_line(edited: Edited, old: str, new:
         load_examples(edited(old, new))
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("new", ["{}", "[self._dense]", "self._dense", "self._dense()", '{"dense": self._dense()}'])
 def test_models_are_builders_by_name(edited: Edited, new: str) -> None:
     with pytest.raises(TaskInvalid, match=r"models of class OwnTask returns .*expected names with the methods"):
         models_of(edited(MODELS, new))
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("old", "new", "sentence"),
     [
@@ -102,5 +104,6 @@ def test_a_model_that_cannot_be_built_is_named(edited: Edited, old: str, new: st
         build_model(edited(old, new), "dense")
 
 
+@pytest.mark.tensorflow
 def test_a_model_without_an_input_gets_the_tasks(edited: Edited) -> None:
     assert build_model(edited("                layers.Input(self.x.shape),\n", ""), "dense").input_shape == (None, 4)

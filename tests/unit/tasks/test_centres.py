@@ -13,6 +13,8 @@ from edgetrain.tasks.compiler.reference import Reference
 from tests.helpers.models.centres import BATCH, CELLS, CLASSES, PICTURES, RATE, detector, objects_of, plain_targets
 from tests.helpers.models.networks import partitions
 
+pytestmark = pytest.mark.tensorflow
+
 
 def plain_loss(answer, rows):
     """Return the loss for one image's output [cells, cells, classes + 4]."""

@@ -11,6 +11,8 @@ from edgetrain.tasks.compiler.variables import program_variables
 from tests.helpers.models.layer_table import CLASSES, VECTOR, bounded
 from tests.helpers.models.networks import exported_of
 
+pytestmark = pytest.mark.tensorflow
+
 RATE, STEPS, EXAMPLES = 0.5, 6, 16
 
 

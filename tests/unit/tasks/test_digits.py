@@ -49,6 +49,7 @@ def test_tasks_are_found_by_name():
         get_task("letters")
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize("seed", [0, 1])
 def test_ten_rounds_of_ten_uneven_clients_pass_ninety_percent(digits_program, seed):
     """This uses plain FedAvg. The demo promises an accuracy of 0.90."""

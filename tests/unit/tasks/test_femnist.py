@@ -46,6 +46,7 @@ def test_leafs_network_is_lowered():
     assert {name: array.shape for name, array in weights.decode(built.files[keys.WEIGHTS_FILE]).items()} == LEAF
 
 
+@pytest.mark.tensorflow
 def test_the_small_network_is_of_the_same_kind():
     small = FEMNIST.models()["small"]()
     names = [type(layer).__name__ for layer in small.layers]

@@ -14,6 +14,8 @@ from edgetrain.tasks.compiler.frozen_prefix import frozen_numbers, halves_of
 from edgetrain.tasks.compiler.variables import program_variables
 from edgetrain.tasks.files.starter import OwnTask
 
+pytestmark = pytest.mark.tensorflow
+
 SHAPE, CLASSES = (6, 5, 2), 3
 
 

@@ -8,6 +8,8 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.tasks.compiler.converting import Signature, program_of
 from edgetrain.tasks.compiler.half_precision import halved
 
+pytestmark = pytest.mark.tensorflow
+
 X = np.random.default_rng(0).standard_normal((1, 5, 5, 32)).astype(np.float32)
 KERNEL = np.random.default_rng(1).standard_normal((3, 3, 32, 32)).astype(np.float32)
 

@@ -20,6 +20,8 @@ from edgetrain.tasks.compiler.half_precision import operator_of
 from edgetrain.tasks.int8.conversion import NAMES, convertible, to_int8
 from tests.helpers.fakes import squares
 
+pytestmark = pytest.mark.tensorflow
+
 #: From "All operations supported by the Edge TPU", coral.ai/docs/edgetpu/models-intro.
 EDGE_TPU = {
     *("ADD", "AVERAGE_POOL_2D", "CONCATENATION", "CONV_2D", "DEPTHWISE_CONV_2D", "LOGISTIC", "MAXIMUM", "MAX_POOL_2D"),

@@ -14,6 +14,8 @@ from edgetrain.tasks.compiler.building import load_or_build
 from edgetrain.tasks.keras_files import keras_model, save_keras
 from edgetrain.tasks.onnx_files import save_onnx
 
+pytestmark = pytest.mark.tensorflow
+
 
 def test_keras_answers_as_the_version_does(tmp_path):
     built = load_or_build(Digits())

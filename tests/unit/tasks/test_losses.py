@@ -24,6 +24,8 @@ from edgetrain.tasks.files.starter import OwnTask
 from edgetrain.tasks.kinds import LOSSES
 from tests.helpers.models.networks import interpreter
 
+pytestmark = pytest.mark.tensorflow
+
 BATCH = OwnTask.program_batch
 RNG = np.random.default_rng(4)
 X = RNG.standard_normal((BATCH, 4)).astype(np.float32)

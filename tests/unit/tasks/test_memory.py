@@ -24,6 +24,8 @@ from edgetrain.tasks.files.stand_ins import for_users, is_stand_in, real_task
 from edgetrain.tasks.files.without_keras import own_examples, stated_name
 from edgetrain.tasks.registry import find_task, get_task
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.fixture
 def file(tmp_path, monkeypatch):

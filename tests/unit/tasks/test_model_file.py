@@ -8,6 +8,8 @@ from edgetrain.tasks.calls import load_examples
 from edgetrain.tasks.compiler.building import build_program
 from edgetrain.tasks.registry import get_task
 
+pytestmark = pytest.mark.tensorflow
+
 FUNCTION = """
 def model():
     from keras import Sequential, layers

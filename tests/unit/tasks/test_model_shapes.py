@@ -6,6 +6,8 @@ from keras import Input, Model, layers
 from edgetrain.errors import TaskInvalid
 from edgetrain.tasks import model_shapes
 
+pytestmark = pytest.mark.tensorflow
+
 
 def over(*shapes):
     inputs = [Input(shape) for shape in shapes]

@@ -8,6 +8,8 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.errors import LayerNotSupported
 from edgetrain.tasks.models import ending_of, over_input, with_logits
 
+pytestmark = pytest.mark.tensorflow
+
 X = TensorSpec(name="x", shape=(7,))
 
 

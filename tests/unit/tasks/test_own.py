@@ -250,6 +250,7 @@ def test_an_entry_point_that_is_wrong(plugin, point, sentence):
 # --- a new task
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(("full", "model"), [(False, "model"), (True, "dense")])
 def test_a_new_task_works_as_it_is(tmp_path, monkeypatch, full, model):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))

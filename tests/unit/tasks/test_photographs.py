@@ -22,6 +22,8 @@ from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
 from edgetrain.tasks.registry import get_task
 from tools.coins import write_set
 
+pytestmark = pytest.mark.tensorflow
+
 
 def test_the_backbone_computes_what_the_pretrained_detector_computes():
     file, side = objects.pretrained_files()[keys.MODEL_FILE], objects.INPUT.height

@@ -10,6 +10,8 @@ from edgetrain.tasks.compiler.lowering import NoFastForm, lower
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.files.starter import OwnTask
 
+pytestmark = pytest.mark.tensorflow
+
 IMAGE = (8, 8, 3)
 NAME = "culprit"
 

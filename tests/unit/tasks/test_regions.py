@@ -15,6 +15,8 @@ from tests.helpers.models.centres import BATCH, CELLS, CLASSES, PICTURES, RATE, 
 from tests.helpers.models.centres import detector as detector_of_centres
 from tests.helpers.models.networks import Exported, partitions
 
+pytestmark = pytest.mark.tensorflow
+
 #: Enough cells for a bump to cover several.
 FINE = 16
 

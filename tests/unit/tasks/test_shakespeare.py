@@ -4,6 +4,7 @@ import re
 import runpy
 
 import numpy as np
+import pytest
 
 from edgetrain.contracts import ClientSettings
 from edgetrain.federated import templates, weights
@@ -15,6 +16,8 @@ from edgetrain.tasks.compiler.planning import plan_of
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.compiler.variables import program_variables, weight_specs
 from tests.helpers.project import ROOT
+
+pytestmark = pytest.mark.tensorflow
 
 #: Weights of LEAF's network: 80 characters embedded in 8 numbers, two LSTMs with 256 units and four gates, 80 classes.
 LEAF = {

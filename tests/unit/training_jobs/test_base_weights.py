@@ -10,6 +10,8 @@ from edgetrain.errors import TrainingJobInvalid
 from edgetrain.tasks.compiler.variables import program_weights, statistics_of
 from training_jobs.learner import Learner
 
+pytestmark = pytest.mark.tensorflow
+
 
 def job():
     made = object.__new__(Learner)

@@ -89,6 +89,7 @@ def test_channels_without_examples_fail_the_job(job):
     assert job.failure == "channel 'train' has no examples"
 
 
+@pytest.mark.tensorflow
 def test_a_model_that_diverges_fails_the_job(job):
     job.configure(task="digits", model="mlp", epochs="5")
     x, y = examples(20)

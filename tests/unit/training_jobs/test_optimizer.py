@@ -7,6 +7,8 @@ import pytest
 from edgetrain.federated import orthogonal
 from training_jobs.optimizer import RATE_SHARE, Optimizer
 
+pytestmark = pytest.mark.tensorflow
+
 SHAPES = {"kernel": (3, 3, 4, 16), "pretrained": (16, 40), "bias": (16,), "depthwise": (3, 3, 16, 1)}
 
 

@@ -22,6 +22,8 @@ from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
 from training_jobs.local_channels import write_channels
 
+pytestmark = pytest.mark.tensorflow
+
 SOURCE = """
 import json
 from pathlib import Path

@@ -4,7 +4,11 @@ import os
 import signal
 import time
 
+import pytest
+
 from training_jobs.learner import Learner
+
+pytestmark = pytest.mark.tensorflow
 
 
 class SlowEpochs:

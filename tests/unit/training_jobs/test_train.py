@@ -25,6 +25,8 @@ from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import LOSSES_AT_ONCE
 from training_jobs.outputs import FROZEN_GRAPH, KERAS_FILE, SAVED_MODEL
 
+pytestmark = pytest.mark.tensorflow
+
 
 def test_a_job_leaves_a_model_with_its_metrics(done_job):
     import keras

@@ -35,6 +35,7 @@ SPEC = {
 }
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("plan", "sentence"),
     [
@@ -58,6 +59,7 @@ def test_a_plan_that_does_not_fit_is_refused_before_c_sees_it(network, plan, sen
         layout.laid_out(spec)
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(
     ("changes", "sentence"),
     [
@@ -84,6 +86,7 @@ def test_a_recurrent_step_that_does_not_fit_is_refused(network, changes, sentenc
         layout.laid_out(spec(**fitting | changes))
 
 
+@pytest.mark.tensorflow
 def test_weighted_classes_need_a_weight_for_each_step(network):
     plan = (PlanStep(operator="pointwise", sources=(0,), weights=(0,)),)
     steps = {"weights": (TensorSpec(name="k", shape=(1, 3)),), "y": (TensorSpec(name="y", shape=(4, 4)),), "plan": plan}
@@ -102,6 +105,7 @@ def test_python_and_c_have_the_same_structures():
         assert [name for name, _ in structure._fields_] == ["first" if name == "in" else name for name in in_c]
 
 
+@pytest.mark.tensorflow
 def test_the_variable_selects_the_engine(network, monkeypatch):
     assert network.spec.plan
     assert engines.engine_of(network.spec) == "native"
@@ -113,6 +117,7 @@ def test_the_variable_selects_the_engine(network, monkeypatch):
         TrainingProgram(network.program, network.spec)
 
 
+@pytest.mark.tensorflow
 def test_without_a_library_programs_run_under_litert(network, monkeypatch, tmp_path):
     monkeypatch.setattr(library, "FOLDER", tmp_path)
     monkeypatch.setattr(engines, "load_library", library.load_library.__wrapped__)

@@ -12,6 +12,8 @@ from tests.helpers.engines.rules import RULES, InNumPy, check_steps
 from tests.helpers.engines.table import PLANNED
 from tests.helpers.slow import slow_except
 
+pytestmark = pytest.mark.tensorflow
+
 #: Only dense layers; a convolution before them; and weights whose gradients are stored for each example.
 PRIVATE = ("vectors", "two-pooled-convolutions", "dropouts", "attentions", "other normalisations", "penalised")
 #: Shorter than every example's gradient, and longer than most.

@@ -19,13 +19,17 @@ from edgetrain.tasks.keras_internals import layers_within
 from tests.helpers.engines import cases, reference
 from tests.helpers.engines.table import PLANNED
 from tests.helpers.models.networks import NETWORKS
-from tests.helpers.slow import slow_except
+from tests.helpers.slow import quick_only, slow_except
 
-#: For LiteRT a network must be converted. Other tests of `make test` convert those in `NETWORKS`.
+pytestmark = pytest.mark.tensorflow
+
+#: For LiteRT a network must be converted. Other tests convert those in `NETWORKS`.
 SAMPLE = (*NETWORKS, "dropouts", "attentions", "batch normalisations", "words", "weighted steps")
+#: The networks of `make test`.
+QUICK = ("vectors", "two-pooled-convolutions", "batch normalisations", "dropouts", "attentions", "cells")
 
 
-@pytest.mark.parametrize("name", PLANNED)
+@pytest.mark.parametrize("name", quick_only(PLANNED, *QUICK))
 def test_the_engine_in_c_equals_tensorflow(name, library):
     model, spec = reference.network(name)
     assert spec.plan, exporting.unplanned_because(model, spec)

@@ -19,6 +19,8 @@ from tests.helpers.engines.splitting import bytes_of, magnified, results
 from tests.helpers.engines.table import PLANNED
 from tests.helpers.project import ROOT
 
+pytestmark = pytest.mark.tensorflow
+
 THREADS = (2, 3, 4, 6, 16)
 #: With this many examples, pieces have several groups, convolutions are split by examples, and DP-SGD adds in two rounds.
 LARGE = 70

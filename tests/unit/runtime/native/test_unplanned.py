@@ -9,6 +9,8 @@ from tests.helpers.engines.table import Own, fan, graph, through
 from tests.helpers.models.layer_table import used_twice
 from tests.helpers.models.networks import described
 
+pytestmark = pytest.mark.tensorflow
+
 IMAGE, SERIES = (4, 4, 2), (4, 2)
 
 

@@ -15,6 +15,8 @@ from edgetrain.sdk.simulation.processes import Processes, shares
 from edgetrain.support.cores import usable_cores
 from tests.helpers.fakes.cores import has_cores, shares_short_calls
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.mark.parametrize(
     ("cores", "processes", "expected"),

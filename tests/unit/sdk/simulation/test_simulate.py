@@ -18,6 +18,8 @@ from edgetrain.sdk.simulation import clients
 from edgetrain.sdk.simulation.tidying import TidyFolder
 from edgetrain.stores.folder import FolderStore
 
+pytestmark = pytest.mark.tensorflow
+
 INPUT = {"rounds": 2, "clients_per_round": 4, "client": {"epochs": 1}}
 DATA = Split(clients=6, alpha=1.0, seed=3)
 

@@ -11,6 +11,8 @@ from edgetrain.datasets.arrays.client_files import HoldOut
 from edgetrain.tasks.registry import get_task
 from tests.helpers.fakes.tables import table_source
 
+pytestmark = pytest.mark.tensorflow
+
 PAGE = Path(__file__).parents[4] / "docs" / "tasks.md"
 
 

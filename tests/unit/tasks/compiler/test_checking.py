@@ -14,6 +14,8 @@ from edgetrain.tasks.compiler.preparing import prepared
 from edgetrain.tasks.compiler.reference import Reference
 from edgetrain.tasks.files.loading import task_of_model
 
+pytestmark = pytest.mark.tensorflow
+
 
 def network(kind=Sequential):
     return kind([Input((4,)), layers.Dense(5, "tanh"), layers.BatchNormalization(), layers.Dense(3)])

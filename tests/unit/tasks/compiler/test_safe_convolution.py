@@ -6,6 +6,8 @@ import tensorflow as tf
 
 from edgetrain.tasks.compiler.reference import safe_convolution
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.mark.parametrize("padding", ["SAME", "VALID"])
 @pytest.mark.parametrize(("size", "strides"), [((1, 1), (2, 3)), ((1, 1), 2), ((1,), (3,)), ((2, 1), (2, 2))])

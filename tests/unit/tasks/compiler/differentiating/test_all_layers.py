@@ -1,12 +1,15 @@
 """Every Keras layer is in a table of trainable layers, or is rejected. A new layer makes this fail."""
 
 import keras
+import pytest
 
 from edgetrain.tasks.compiler.differentiating.refusals import REFUSED
 from edgetrain.tasks.keras_internals import layers_within
 from tests.helpers.engines.table import PLAIN
 from tests.helpers.models.layer_table import RANDOM, TRAINED
 from tests.helpers.models.networks import NETWORKS
+
+pytestmark = pytest.mark.tensorflow
 
 #: Base classes, and layers for other frameworks.
 NO_LAYERS_OF_MODELS = {

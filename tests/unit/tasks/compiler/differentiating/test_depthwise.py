@@ -7,6 +7,8 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.tasks.compiler.differentiating.depthwise import Depthwise
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
 
+pytestmark = pytest.mark.tensorflow
+
 
 def written_out(size, stride, padding, multiplier, *, by_rows):
     """Return the operators of a convolution with its gradients, their results, and TensorFlow's results."""

@@ -15,8 +15,10 @@ from tests.helpers.models.networks import BATCH, exported_of, tensorflow_step
 from tests.helpers.models.templates import answers, filled
 from tests.helpers.slow import slow_except
 
+pytestmark = pytest.mark.tensorflow
+
 RATE = 0.5
-#: The cases of `make test`.
+#: The cases that CI always runs.
 SAMPLE = ("words", "attention", "normalised by batches", "partly frozen", "used twice", "a model in a model")
 
 

@@ -14,6 +14,8 @@ from edgetrain.tasks.compiler.checking import compare, rounding_of
 from edgetrain.tasks.compiler.differentiating import normalizing
 from edgetrain.tasks.files.loading import task_of_model
 
+pytestmark = pytest.mark.tensorflow
+
 
 def every_form():
     from keras import Input, Model, layers

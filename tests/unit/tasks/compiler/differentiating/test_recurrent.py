@@ -26,6 +26,8 @@ from tests.helpers.models.networks import described
 from tests.helpers.models.recurrent_table import LOOPED, SERIES, UNROLLED, Cell, Penalised, cell_with
 from tests.helpers.slow import slow_except
 
+pytestmark = pytest.mark.tensorflow
+
 
 def first_graph(program: bytes) -> list[int]:
     model = schema.ModelT.InitFromPackedBuf(program, 0)

@@ -11,6 +11,8 @@ from edgetrain.tasks.models import over_input
 from tests.helpers.models.layer_table import IMAGE, VECTOR, row
 from tests.helpers.models.networks import exported_of
 
+pytestmark = pytest.mark.tensorflow
+
 NAME = "culprit"
 SETTINGS = {
     "an activity regularizer of one's own": ({"activity_regularizer": tf.reduce_max}, "expected L1, L2 or L1L2"),

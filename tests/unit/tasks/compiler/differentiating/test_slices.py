@@ -8,6 +8,8 @@ from edgetrain.contracts import TensorSpec
 from edgetrain.tasks.compiler.differentiating.slices import REPLACEMENTS
 from edgetrain.tasks.compiler.differentiating.tracing import Traced
 
+pytestmark = pytest.mark.tensorflow
+
 SHAPE = (5, 6, 4)
 SLICES = {
     "one row": lambda x: x[2],

@@ -8,6 +8,8 @@ import tensorflow as tf
 
 from edgetrain.tasks.compiler.differentiating.windows import Windows
 
+pytestmark = pytest.mark.tensorflow
+
 CASES = {
     "one axis": Windows((7,), (3,), (1,), (1,), (1,), (7,)),
     "strides": Windows((7, 8), (3, 2), (2, 3), (1, 1), (1, 0), (4, 3)),

@@ -8,6 +8,8 @@ from edgetrain.tasks.compiler import variables
 from edgetrain.tasks.registry import get_task
 from tests.helpers.models.networks import BATCH, IMAGES, NETWORKS, exported, partitions, random_images, tensorflow_steps
 
+pytestmark = pytest.mark.tensorflow
+
 RATE = 0.3
 #: Tolerances for rounding with different orders of summation.
 CLOSE = {"rtol": 2e-4, "atol": 2e-6}

@@ -8,6 +8,8 @@ from edgetrain.runtime import signatures
 from edgetrain.tasks.compiler.lowering import Chain
 from tests.helpers.models.networks import NETWORKS, exported, exported_of, partitions
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.mark.parametrize("signature", [signatures.TRAIN, signatures.INFER])
 @pytest.mark.parametrize("network", ["digits-cnn", "digits-mlp", "valid-without-bias", "strided", "residual"])

@@ -21,6 +21,8 @@ from tests.helpers.models.centres import detector
 from tests.helpers.models.networks import BATCH, NETWORKS, exported
 from tests.helpers.models.templates import answers, filled
 
+pytestmark = pytest.mark.tensorflow
+
 
 @pytest.mark.parametrize("network", NETWORKS)
 def test_a_filled_template_is_the_model(network):

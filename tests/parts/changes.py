@@ -1,0 +1,53 @@
+"""Ask git which files a change has touched."""
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+#: A branch without commits of its own, such as a fresh clone, is judged by the commits of these hours before its newest one.
+RECENT_HOURS = 4
+
+
+@dataclass(frozen=True)
+class Change:
+    base: str
+    files: frozenset[str]
+
+
+def find_change(root: Path, since: str | None = None) -> Change | None:
+    """Return what differs from `since`, committed or not; by default from the remote's main branch. None if git cannot tell.
+
+    Raises:
+        ValueError: `since` is not a commit.
+    """
+    if since is None:
+        base = _default_base(root)
+    elif (base := _git(root, "merge-base", "--end-of-options", since, "HEAD")) is None:
+        raise ValueError(f"SINCE is {since!r}: expected a commit or a branch that shares history with this one")
+    if not base:
+        return None
+    tracked = _git(root, "diff", "--name-only", "--no-renames", "--relative", "-z", base)
+    untracked = _git(root, "ls-files", "--others", "--exclude-standard", "-z")
+    if tracked is None or untracked is None:
+        return None
+    return Change(base, frozenset(f"{tracked}{untracked}".split("\0")) - {""})
+
+
+def _default_base(root: Path) -> str | None:
+    newest = _git(root, "log", "-1", "--format=%H %ct")
+    if not newest:
+        return None
+    head, seconds = newest.split()
+    shared = _git(root, "merge-base", "origin/HEAD", "HEAD") or _git(root, "merge-base", "@{upstream}", "HEAD")
+    if shared and (shared != head or _git(root, "status", "--porcelain")):
+        return shared
+    return _git(root, "rev-list", "-1", "--first-parent", f"--min-age={int(seconds) - 3600 * RECENT_HOURS}", "HEAD")
+
+
+def _git(root: Path, *words: str) -> str | None:
+    """Return git's output, or None if git fails or is missing."""
+    try:
+        done = subprocess.run(["git", *words], cwd=root, capture_output=True, text=True, check=False)
+    except FileNotFoundError:
+        return None
+    return done.stdout.strip() if done.returncode == 0 else None

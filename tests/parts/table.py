@@ -1,0 +1,123 @@
+"""All parts, and the targets of `make` that run them. Every test is in exactly one part. The longest parts come first."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+
+from tests.parts.part import Part, all_files
+
+
+def _packages(names: str) -> tuple[str, ...]:
+    return tuple(f"edgetrain/{name}/" for name in names.split())
+
+
+def _integration(names: str) -> tuple[str, ...]:
+    return tuple(f"tests/integration/{name}/" for name in names.split())
+
+
+UNIT, ENGINES, TASKS = "tests/unit/", "tests/unit/runtime/native/", "tests/unit/tasks/"
+OF_SITES, OF_API, OF_CLI = _integration("sites devices"), _integration("api grants cloud"), _integration("cli")
+MODELS = (
+    *_packages("runtime tasks"),
+    "edgetrain/contracts/plans.py",
+    "tests/helpers/engines/",
+    "tests/helpers/models/",
+)
+DEPLOYED = (*_packages("cdk lambda_entry"), "stacks/", "lambdas/", "app.py", "tests/helpers/cloud/")
+ROUNDS = (*_packages("rounds central stores"), "training_jobs/")
+#: A change to one of these may affect any test.
+EVERYTHING = ("requirements/", "pyproject.toml", "tests/conftest.py", "tests/parts/")
+LOGIC_SHARDS = 2
+
+QUICK = (
+    Part("cloud", ("tests/integration/",), marks=("quick",), without_marks=()),
+    *(
+        Part(f"logic-{i + 1}", (UNIT,), marks=("quick",), without_marks=("tensorflow",), shard=(i, LOGIC_SHARDS))
+        for i in range(LOGIC_SHARDS)
+    ),
+    Part("keras", (UNIT,), marks=("quick", "tensorflow"), without_marks=()),
+    Part("templates", ("tests/infrastructure/",), marks=("quick",), without_marks=()),
+    Part("web", program=("-m", "edgetrain.deployment.node", "-C", "web", "npm", "--silent", "test")),
+)
+APPLICATION = (
+    Part("e2e", ("tests/e2e/",), paths=(*_packages("api reporting cli/demos"), "web/", "tests/helpers/browser/")),
+    Part(
+        "integration",
+        ("tests/integration/",),
+        without=(*OF_SITES, *OF_API, *OF_CLI),
+        paths=(*DEPLOYED, *ROUNDS, *_packages("federated prediction")),
+    ),
+    Part("engines", (ENGINES,), paths=MODELS),
+    Part("unit", (UNIT,), without=(ENGINES, TASKS)),
+    Part(
+        "cli", OF_CLI, paths=(*_packages("cli sdk/cloud sdk/runs deployment federated/masking"), "tests/helpers/cloud/")
+    ),
+    Part("sites", OF_SITES, paths=(*DEPLOYED, *_packages("site owner device api/devices sdk/sites federated"))),
+    Part("tasks", (TASKS,), paths=MODELS),
+    Part("faults", ("tests/faults/",), paths=(*DEPLOYED, *ROUNDS, "edgetrain/device/", "tests/helpers/faults/")),
+    Part("api", OF_API, paths=(*DEPLOYED, *ROUNDS, "edgetrain/api/")),
+    Part(
+        "infrastructure",
+        ("tests/infrastructure/",),
+        paths=(*DEPLOYED, "edgetrain/deployment/", "tools/", "tests/helpers/templates/"),
+    ),
+)
+LOCALCLOUD = (
+    Part("localcloud-integration", ("localcloud/tests/integration/",)),
+    Part("localcloud-unit", ("localcloud/tests/unit/",)),
+)
+POSIX = Part("platform-posix", ("tests/platforms/test_posix.py",))
+#: Emulated arm64, Firefox and WebKit, in one process and with one cloud.
+CLIENTS = Part("platform-clients", ("tests/platforms/",), without=POSIX.tests)
+
+#: These take two to twelve minutes each, and are not part of `test-changed`.
+LONGEST = ("demo_central", "photographs", "cdk", "notebooks", "demos", "the_loop", "fine_tuning")
+#: These install other frameworks, and compare users' trainers with them.
+OF_FRAMEWORKS = ("trainer_examples", "flower", "opacus", "lora")
+TRAINERS = (
+    *_packages("runtime/trainers runtime/metrics owner site sdk/simulation"),
+    *("examples/", "docs/tutorials/fine_tuning.md", "tests/helpers/walkthroughs/", "tests/walkthroughs/"),
+)
+
+
+def _walkthroughs() -> list[Part]:
+    files = [file for file in all_files() if file.startswith("tests/walkthroughs/")]
+    names = [file.partition("/test_")[2].removesuffix(".py") for file in files]
+    parts = []
+    for name in dict.fromkeys((*LONGEST, "trainer_examples", "wheel", "aws", "own_trainer", "raspberry_pi", *names)):
+        part = Part(f"walkthrough-{name}", (f"tests/walkthroughs/test_{name}.py",))
+        parts.append(replace(part, paths=TRAINERS, has_sample=False) if name in OF_FRAMEWORKS else part)
+    return parts
+
+
+WALKTHROUGHS = _walkthroughs()
+PARTS = {
+    part.name: part
+    for part in (CLIENTS, *WALKTHROUGHS[: len(LONGEST) + 1], *APPLICATION, *LOCALCLOUD, POSIX, *WALKTHROUGHS, *QUICK)
+}
+#: The target whose parts depend on the changed files.
+CHANGED = "test-changed"
+TARGETS = {
+    "test": QUICK,
+    "test-all": (*APPLICATION, *QUICK),
+    CHANGED: (*APPLICATION, *LOCALCLOUD, *WALKTHROUGHS[len(LONGEST) :], POSIX),
+    "test-walkthroughs": WALKTHROUGHS,
+    "test-localcloud": LOCALCLOUD,
+    "test-platforms": (CLIENTS, POSIX),
+}
+
+
+def choose_parts(names: Sequence[str], changed: Collection[str] | None = None) -> list[Part]:
+    """Return the parts of these targets and parts, each once. `changed` are the files that count for `test-changed`; None is all."""
+    whole = {part for name in names if name != CHANGED for part in TARGETS.get(name) or [PARTS[name]]}
+    others = TARGETS[CHANGED] if CHANGED in names else ()
+    whole |= {part for part in others if is_touched(part, changed)}
+    sampled = {part for part in others if part.has_sample}
+    return [part if part in whole else part.sample() for part in PARTS.values() if part in whole | sampled]
+
+
+def is_touched(part: Part, changed: Collection[str] | None) -> bool:
+    """Return whether a change needs the part's slow tests."""
+    if changed is None or not part.paths:
+        return True
+    own = (file for file in changed if file.startswith(part.tests) and not file.startswith(part.without))
+    return any(own) or any(file.startswith((*part.paths, *EVERYTHING)) for file in changed)

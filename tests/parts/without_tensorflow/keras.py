@@ -1,0 +1,3 @@
+"""Takes Keras's place in the logic parts. The import fails."""
+
+import tensorflow  # noqa: F401
