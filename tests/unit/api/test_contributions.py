@@ -69,6 +69,7 @@ def refused(call: Callable[[], object]) -> str:
 # --- tickets -----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_ticket_has_all_that_a_client_needs(cloud: Cloud) -> None:
     opened = cloud.open()
     ticket = cloud.ticket("d-1")

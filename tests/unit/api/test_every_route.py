@@ -114,6 +114,7 @@ def places(value: Any, at: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
         yield from places(inner, (*at, name))
 
 
+@pytest.mark.slow
 def test_every_route_is_walked(routes: dict[str, Route]) -> None:
     assert routes.keys() == OPERATIONS.keys()
 

@@ -142,6 +142,7 @@ def test_generated_examples_pass_the_checks_of_their_kind(loss: str, shape: tupl
     assert labels.shape == (planning.MEASURED_EXAMPLES, *shape)
 
 
+@pytest.mark.slow
 def test_the_options_have_the_budget_and_the_sites_that_can_take_part(console: Console) -> None:
     for name in ("gone", "north", "paused"):
         console.add_site(name)

@@ -139,6 +139,7 @@ def test_only_the_bytes_of_the_program_must_be_equal():
     assert (row["multiply_adds"], row["steps"]) == (5, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changed", "message"),
     [

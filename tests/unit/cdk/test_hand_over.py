@@ -17,6 +17,7 @@ def others(bench: Bench, outcome: Outcome) -> list[Outcome]:
     return [bench.ended(row.arn) for row in sorted(rows, key=lambda row: row.key) if row.arn != outcome.arn]
 
 
+@pytest.mark.slow
 def test_the_first_execution_waits_for_one_after_the_other_and_publishes(bench: Bench) -> None:
     rounds = Rounds(bench, rounds=7, share=3)
     outcome = play(bench)

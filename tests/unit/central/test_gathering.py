@@ -62,6 +62,7 @@ def trained_on(central) -> dict:
     return json.loads(central.stores.data.get(current(central).pictures.train.key))
 
 
+@pytest.mark.slow
 def test_what_was_accepted_is_trained_on(detection, tmp_path):
     before = current(detection)
     bodies = [accept(detection, number) for number in range(3)]

@@ -50,6 +50,7 @@ def console() -> Console:
     return made
 
 
+@pytest.mark.tensorflow
 @pytest.mark.parametrize(("fields", "kind", "words"), BAD, ids=[words for *_, words in BAD])
 def test_all_entrances_refuse_alike(console: Console, fields: dict, kind: type, words: str) -> None:
     options = {"clients_per_round": 4, **fields}

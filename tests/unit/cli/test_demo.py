@@ -145,6 +145,7 @@ def test_another_demonstration_is_not_disturbed(edgetrain_, playing, tmp_path):
     assert len(playing.process.running) == 1
 
 
+@pytest.mark.slow
 def test_the_commands_in_the_last_paragraph_work(edgetrain_):
     lines = [line.split() for line in demo.NEXT.splitlines()[1:]]
     assert len(lines) == 5

@@ -272,6 +272,7 @@ def nobody(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
 
 
+@pytest.mark.slow
 def test_without_an_account_it_prints_one_line(edgetrain_, nobody, monkeypatch) -> None:
     outcome = edgetrain_("doctor", "--target", "aws")
     assert outcome.code == 1
@@ -402,6 +403,7 @@ def test_docker_that_is_not_there(monkeypatch) -> None:
     assert (machine.docker().level, machine.docker().found) == ("warn", "no-such-docker is not on the PATH")
 
 
+@pytest.mark.slow
 def test_the_embedded_cloud_reports_its_concurrency() -> None:
     from localcloud.front import Front
     from localcloud.lambda_api import LambdaApi
@@ -433,6 +435,7 @@ def test_it_checks_the_defaults_of_a_deployment() -> None:
     assert wanted.training_instance == DEFAULT_INSTANCE
 
 
+@pytest.mark.slow
 def test_the_services_of_a_region_are_those_that_boto3_lists():
     session = boto3.Session()
     offered = {service: session.get_available_regions(service) for service in account.SERVICES}

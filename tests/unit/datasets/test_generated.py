@@ -21,6 +21,7 @@ def writers(count, seed=0, share=0.1):
     return GeneratedWriters(FEMNIST, count, seed, HoldOut(share, seed))
 
 
+@pytest.mark.slow
 def test_every_client_is_called_generated_and_holds_out_a_share():
     source = writers(2)
     parts = list(source)
@@ -114,6 +115,7 @@ def test_a_larger_hand_writes_larger_letters():
 # --- alphabets
 
 
+@pytest.mark.slow
 def test_every_alphabet_has_distinct_letters():
     for alphabet in glyphs.alphabets():
         inks = [alphabet.draw(letter, 8) for letter in FEMNIST.labels]

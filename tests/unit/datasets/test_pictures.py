@@ -162,6 +162,7 @@ def test_pictures_with_the_same_content_stay_two(coco, tmp_path):
     assert sum(len(list(collection)) for collection in read) == 4
 
 
+@pytest.mark.slow
 def test_scenes_depend_only_on_their_number():
     few, many = GeneratedScenes(40, seed=3), GeneratedScenes(60, seed=3)
     body = {picture.name: (picture.read(), picture.boxes) for picture in many}

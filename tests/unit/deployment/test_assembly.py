@@ -3,6 +3,8 @@
 import os
 import zipfile
 
+import pytest
+
 from edgetrain.deployment.assembly import SOURCES, source_hash
 from edgetrain.deployment.packaging.contexts import SERVING_CONTEXT, SITE_CONTEXT
 from edgetrain.deployment.packaging.layers import CACHE, SITE, _code_layer
@@ -21,6 +23,7 @@ def test_every_part_of_the_functions_layer_is_a_source():
     assert set(sources(PROJECT, (*SERVING_CONTEXT, *TRAINING_CONTEXT, *SITE_CONTEXT))) <= found
 
 
+@pytest.mark.slow
 def test_the_hash_follows_the_sources_and_nothing_else(tmp_path):
     (tmp_path / "stacks").mkdir()
     before = source_hash(tmp_path)
@@ -30,6 +33,7 @@ def test_the_hash_follows_the_sources_and_nothing_else(tmp_path):
     assert source_hash(tmp_path) != before
 
 
+@pytest.mark.slow
 def test_the_hash_follows_the_context_and_the_files_that_it_names(tmp_path):
     file = tmp_path / "site.toml"
     file.write_text("min_sites = 3")

@@ -56,6 +56,7 @@ def publish(publisher, folder):
     return publisher.publish(folder, lambda _: None)
 
 
+@pytest.mark.slow
 def test_what_is_published_is_seen(publisher, web, site, tmp_path):
     result = publish(publisher, bundle(tmp_path))
     assert result.uploaded == (

@@ -82,6 +82,7 @@ arrays = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(tensors=st.dictionaries(st.text(max_size=8).filter(lambda name: name != "__metadata__"), arrays, max_size=5))
 def test_what_the_library_writes_is_read(tensors: dict[str, np.ndarray]) -> None:
     header = read(safetensors.numpy.save(tensors, {"a": "b"}))

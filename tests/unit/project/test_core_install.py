@@ -71,6 +71,7 @@ def test_the_extras_are_away() -> None:
     assert not {"numpy", "boto3", "typer", "ai_edge_litert", "edgetrain"} & names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments", [("--help",), ("runs", "--help"), ("models", "download", "--help"), ("--version",)]
 )

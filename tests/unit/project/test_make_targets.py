@@ -32,10 +32,12 @@ def parts_of_ci(folder, *words):
     return sorted(part.name for names in stages for part in choose_parts(names))
 
 
+@pytest.mark.slow
 def test_targets_and_parts_share_one_queue():
     assert queued(*TARGETS, "part-faults") == [*TARGETS, "faults"]
 
 
+@pytest.mark.slow
 def test_ci_runs_every_part_once(tmp_path):
     assert parts_of_ci(tmp_path, "--all") == sorted(PARTS)
 
@@ -48,12 +50,14 @@ def test_by_default_ci_runs_the_checks_then_make_test_and_then_the_others(tmp_pa
     ]
 
 
+@pytest.mark.slow
 def test_on_github_each_part_is_a_job(tmp_path):
     jobs = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
     assert sorted(jobs["linux"]["strategy"]["matrix"]["job"]) == sorted(["checks", *PARTS])
     assert parts_of_ci(tmp_path, "faults") == ["faults"]
 
 
+@pytest.mark.slow
 def test_pytest_collects_the_tests_of_platforms_only_by_name():
     others = [f"--ignore={path}" for path in (ROOT / "tests").glob("*/") if path.name != "platforms"]
     command = [sys.executable, "-m", "pytest", "--collect-only", "--quiet", *others, "tests"]
@@ -70,6 +74,7 @@ def test_the_default_python_is_the_first_of_a_supported_version(tmp_path, monkey
     assert "python3.12 -m venv .venv" in dry_run("--always-make", ".venv/.locked")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("demo", ["demo", "demo-see", "demo-edge", "demo-central"])
 def test_a_demonstration_waits_for_the_packages_of_another_target(demo):
     lines = dry_run("--always-make", demo, "lint")

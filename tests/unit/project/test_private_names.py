@@ -98,6 +98,7 @@ def test_private_names_are_only_in_their_modules() -> None:
     assert found == {}, f"use them through {', '.join(HOMES)}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("code", "name"),
     [
@@ -118,6 +119,7 @@ def test_a_use_elsewhere_is_found(code: str, name: str) -> None:
     assert misplaced("edgetrain/tasks/new.py", names_in(code)) == {name}
 
 
+@pytest.mark.slow
 def test_moto_has_every_name_that_is_imported_late() -> None:
     for module, names in moto_internals.NAMES.items():
         for name in names:

@@ -28,6 +28,7 @@ def test_there_is_a_tree_to_look_at() -> None:
     assert Path("pyproject.toml") in tracked_files()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", FORBIDDEN)
 def test_nothing_forbidden_in_the_tree(what: str) -> None:
     found = []

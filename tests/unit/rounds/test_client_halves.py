@@ -143,6 +143,7 @@ def test_fednova_normalises_each_update_by_its_steps():
     assert not list(made.stores.data.keys(keys.STATES_PREFIX))
 
 
+@pytest.mark.slow
 def test_ditto_trains_own_models_beside_that_of_fedavg():
     made, plain = played(strategy={"name": "ditto", "pull": 0.7}), played()
     assert made.model(ROUNDS) == plain.model(ROUNDS)
@@ -314,6 +315,7 @@ def test_a_private_run_publishes_nothing_about_own_models(name):
 # --- users' files
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["scaffold", "fednova", "ditto", "median"])
 def test_a_built_in_file_works_as_a_users_own(tmp_path, name):
     """They use nothing but the interface."""

@@ -120,6 +120,7 @@ def test_a_private_run_does_not_compare_on_the_clients_data(federation, monkeypa
         federation.start(promote=True, privacy={"noise_multiplier": 1.0})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("model", "may_enlarge", "is_compared"),
     [("mobilenet-large", False, True), ("centrenet", False, False), ("centrenet", True, True)],

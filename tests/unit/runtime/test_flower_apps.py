@@ -76,6 +76,7 @@ def test_an_app_that_does_not_evaluate_runs_without_metrics(tmp_path: Path) -> N
     assert simulated(tmp_path, 'options = {"metrics": None}', rounds=1).run.rounds[0].metrics == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("more", "entry", "wanted"),
     [

@@ -110,6 +110,7 @@ def test_they_may_be_left_out_of_the_result_and_get_no_correction(tmp_path: Path
     assert trained(tmp_path, train, mu=0.5).weights["bias"].tolist() == [1, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body",
     [

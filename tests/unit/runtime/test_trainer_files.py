@@ -207,6 +207,7 @@ def test_the_folder_of_a_killed_process_is_removed_and_that_of_a_running_one_sta
     assert set(tmp_path.iterdir()) == {running.path, later.path, users}
 
 
+@pytest.mark.slow
 def test_a_large_file_is_never_in_memory(tmp_path: Path) -> None:
     file, models = trainer_in(tmp_path / "app"), FolderStore(tmp_path / "models")
     os.truncate(file.parent / "base/model.safetensors", size := 32 * limits.MIB)

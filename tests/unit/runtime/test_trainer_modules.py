@@ -64,6 +64,7 @@ def test_a_module_that_the_calling_script_has_imported_stays_its_own(
     assert (sys.modules.pop("on_the_path"), own.calls) == (own, ["script"])
 
 
+@pytest.mark.slow
 def test_read_shares_its_module_with_the_call_that_gets_its_result(tmp_path: Path) -> None:
     more = """def read(folder):
     global step

@@ -67,6 +67,7 @@ def job(federation, **given):
     return start_training(stores, MemoryFeedback(), PLATFORM, request).job
 
 
+@pytest.mark.slow
 def test_the_model_follows_the_data_unless_it_was_chosen_by_name(federation):
     steps = [
         (GeneratedScenes(20, 0), None),
@@ -100,6 +101,7 @@ def test_only_training_pictures_choose_the_model():
     assert PictureSource(TASK, Mixed(has_validation=True), HoldOut()).fit(TASK).x.shape == (320, 320, 3)
 
 
+@pytest.mark.slow
 def test_a_task_with_versions_keeps_their_model_for_its_classes(federation):
     said = []
     publish(federation, imported(federation, Photographs(3))[1])

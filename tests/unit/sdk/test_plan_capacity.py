@@ -51,6 +51,7 @@ def advised(pattern: str, found: PlanDocument) -> int:
     return int(match[1])
 
 
+@pytest.mark.slow
 def test_a_thousand_clients_of_ten_seconds_need_no_setting_in_a_new_account(planned: Planner) -> None:
     found = planned(10, quota=10)
     assert (found.warnings, found.round_timeout_seconds) == ((), 2_400)

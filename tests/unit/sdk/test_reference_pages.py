@@ -55,6 +55,7 @@ def test_there_is_no_other_schema_file_and_the_page_lists_all():
     assert files == set(re.findall(r"\[([\w.]+\.schema\.json)\]", (REFERENCE / "README.md").read_text()))
 
 
+@pytest.mark.slow
 def test_the_writer_writes_them(tmp_path):
     schemas.main(tmp_path / "new")
     assert {path.name for path in (tmp_path / "new").iterdir()} == set(schemas.schemas())

@@ -46,6 +46,7 @@ def test_a_machine_user_is_no_person_of_a_group(sign_in):
             users.change_group(sign_in, "scanner", group)
 
 
+@pytest.mark.slow
 def test_an_operator_is_not_listed_as_an_administrator(sign_in):
     assert users.invite(sign_in, "ann", groups=["operators"]).operator
     assert [(person.operator, person.admin) for person in users.list_users(sign_in).people] == [(True, False)]
@@ -205,6 +206,7 @@ def test_everybody_is_listed_however_many_pages_they_fill(sign_in):
 # --- removing
 
 
+@pytest.mark.slow
 def test_a_removed_user_no_longer_exists(sign_in, gateway):
     users.add_machine(sign_in, "scanner", ("detect",))
     users.invite(sign_in, "ann")

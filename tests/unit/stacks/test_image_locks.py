@@ -71,6 +71,7 @@ def test_a_sites_job_has_the_packages_of_its_function_and_no_tensorflow() -> Non
     assert [name for name in image if name.startswith(("tensorflow", "keras"))] == []
 
 
+@pytest.mark.slow
 def test_the_image_has_every_project_module_that_its_program_imports() -> None:
     held = {path.relative_to(ROOT) for pattern in SERVING_CONTEXT for path in ROOT.glob(pattern)}
     missing = set()
