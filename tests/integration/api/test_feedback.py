@@ -52,6 +52,7 @@ def test_from_a_detection_to_what_is_learned_from(api, contributor, reviewer, st
     assert (row.objects, row.source) == ((tuple(BOX),), "person")
 
 
+@pytest.mark.quick
 def test_the_address_of_a_picture_needs_no_token(api, contributor, reviewer):
     picture = photograph("astronaut")
     kept = api.request("POST", "/feedback", json=sent(picture, BOX), headers=contributor).json()

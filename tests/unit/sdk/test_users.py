@@ -38,7 +38,6 @@ def names(sign_in) -> list[str]:
     return [member.name for member in (*everybody.people, *everybody.machines)]
 
 
-@pytest.mark.slow
 def test_a_machine_user_is_no_person_of_a_group(sign_in):
     users.add_machine(sign_in, "scanner", ("contribute",))
     for group, scope in (("reviewers", "review"), ("admins", "admin")):
@@ -46,7 +45,6 @@ def test_a_machine_user_is_no_person_of_a_group(sign_in):
             users.change_group(sign_in, "scanner", group)
 
 
-@pytest.mark.slow
 def test_an_operator_is_not_listed_as_an_administrator(sign_in):
     assert users.invite(sign_in, "ann", groups=["operators"]).operator
     assert [(person.operator, person.admin) for person in users.list_users(sign_in).people] == [(True, False)]
