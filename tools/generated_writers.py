@@ -39,5 +39,5 @@ def _tiled(x: np.ndarray) -> Image.Image:
 def write() -> None:
     """Write the manual's image, unless it has these pixels already: other versions of zlib give other bytes."""
     drawn = sheet()
-    if not IMAGE.exists() or not np.array_equal(Image.open(IMAGE), drawn):
+    if not IMAGE.exists() or not np.array_equal(np.asarray(Image.open(IMAGE)), np.asarray(drawn)):
         drawn.save(IMAGE, optimize=True)
