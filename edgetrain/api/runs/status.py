@@ -76,15 +76,18 @@ class Runs:
                 found[row.run_id] = "RUNNING" if execution is None else execution.status
         return found
 
-    def state(self, run_id: str) -> RunState:
+    def state(self, run_id: str, *, cached: bool = True) -> RunState:
         """Return the status of a run. For a run without a row, which is being started or was refused, look at its execution.
+
+        A cached status may be `RUNNING_SECONDS` old.
 
         Raises:
             RequestRefused: there is no such run.
         """
         if keys.is_id(run_id):
             try:
-                return self.settled(self._state_table.run(run_id))
+                describe = self._describe if cached else self._executions.describe
+                return settled(self._state_table, describe, self._state_table.run(run_id))
             except RunNotFound:
                 execution = self._executions.named(run_id)
                 row = None if execution is None else _row_of(run_id, execution)

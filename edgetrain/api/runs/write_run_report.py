@@ -26,7 +26,7 @@ def write_run_report(
     """
     check_admin(request)
     parameters(request)
-    state = runs.state(request.path["run"])
+    state = runs.state(request.path["run"], cached=False)  # the caller may have seen the run end a moment ago
     try:
         body = deadline.call(lambda: report(read_current_facts(stores, state)).encode())
     except (RunNotFound, ObjectNotFound) as error:

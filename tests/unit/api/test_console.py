@@ -6,10 +6,13 @@ import pytest
 from jsonschema import Draft202012Validator
 from pydantic.alias_generators import to_snake
 
+from edgetrain.api.http import Request
 from edgetrain.api.routes import ROUTES
-from tests.helpers.api.console import NAMES, Console
+from edgetrain.stores.executions import Execution
+from tests.helpers.api.console import NAMES, OPERATOR, Console
 from tests.helpers.api.contributing import EVENTS
 from tests.helpers.api.openapi import schema_of
+from tests.helpers.rounds.federation import RUN
 
 WEB = "edgetrain/detect edgetrain/contribute"
 #: A caller's claims, and the scopes whose routes it may use.
@@ -50,3 +53,19 @@ def test_a_route_needs_its_own_scope_or_group(caller: str) -> None:
         else:
             assert (answer.status, answer.error) == (403, "not_an_admin" if own == "runs" else "not_an_operator"), name
             assert (str(console.cloud.table.rows), len(console.executions.known)) == before
+
+
+def test_a_report_right_after_a_stop_says_that_the_run_was_stopped() -> None:
+    console = Console().for_golden_events()
+    arn, route = console.stores.state_table.run(RUN).execution_arn, console.named()["WriteRunReport"]
+    console.executions.known[arn] = Execution(arn, "RUNNING")
+
+    def report() -> str:
+        before = set(console.stores.runs.keys(""))
+        route(Request(path={"run": RUN}, claims=OPERATOR))
+        (key,) = set(console.stores.runs.keys("")) - before
+        return console.stores.runs.get(key).decode()
+
+    assert ">running<" in report()
+    console.executions.stop(arn, "stopped")
+    assert ">aborted<" in report()
