@@ -22,7 +22,7 @@ class Listing:
 
 sys.exit(pytest.main(["--collect-only", "-qqq", *sys.argv[2:]], plugins=[Listing()]))
 """
-#: Tests of privacy and access that take too long for `make test`: each deploys without one grant after the other.
+#: Tests of privacy and access that take too long for `make test`: each runs without one grant after the other.
 REMOVING_GRANTS = {"test_a_run_needs_each_of_its_grants", "test_each_route_needs_its_grants"}
 
 
