@@ -6,12 +6,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, STACKS, listed, short, statements, text
+from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, SNAPSHOTS, STACKS, listed, short, statements, text
 from tools import pages
 
 DOCS: Final = Path(__file__).parents[1] / "docs"
 PAGE: Final = DOCS / "reference" / "grants.md"
-SNAPSHOTS: Final = DOCS.parent / "tests" / "infrastructure" / "snapshots"
 #: A reference to a resource or to a pseudo parameter such as `AWS::Region`.
 REFERENCE: Final = re.compile(r"\$\{(?:AWS::)?([A-Za-z]+)(?:\.Arn)?\}")
 #: The marker of each table -> its stacks.

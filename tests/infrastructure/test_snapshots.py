@@ -6,8 +6,8 @@ the template, is stored as a document.
 
 import pytest
 
-from tests.helpers.templates.reading import SITES, STACKS
-from tests.helpers.templates.snapshots import SNAPSHOTS, masked, snapshot
+from tests.helpers.templates.reading import SITES, SNAPSHOTS, STACKS
+from tests.helpers.templates.snapshots import masked, snapshot
 
 pytestmark = pytest.mark.quick
 

@@ -7,6 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from tests.helpers.project import ROOT
+
+SNAPSHOTS = ROOT / "tests" / "infrastructure" / "snapshots"
 STORAGE, FEDERATED = "EdgetrainStorage", "EdgetrainFederated"
 IDENTITY, INFERENCE, EDGE = "EdgetrainIdentity", "EdgetrainInference", "EdgetrainEdge"
 CENTRAL, OBSERVABILITY = "EdgetrainCentral", "EdgetrainObservability"

@@ -7,11 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from edgetrain.deployment.targets import aws_target
-from tests.helpers.project import ROOT
 from tests.helpers.templates.assemblies import synthesise, synthesise_sites
-from tests.helpers.templates.reading import SITES, STACKS, Assembly
+from tests.helpers.templates.reading import SITES, SNAPSHOTS, STACKS, Assembly
 
-SNAPSHOTS = ROOT / "tests" / "infrastructure" / "snapshots"
 ASSET = re.compile(r"\b[0-9a-f]{64}(?=\.zip$|\.gz$)|(?<=:)[0-9a-f]{64}$")
 
 

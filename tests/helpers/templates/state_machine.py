@@ -3,12 +3,12 @@
 import json
 import re
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import Any
 
 from localcloud.tests.helpers.fakes.stepfunctions import FUNCTION_ARN, Bench, Outcome, failed
+from tests.helpers.templates.reading import SNAPSHOTS
 
-TEMPLATE = Path(__file__).parents[2] / "infrastructure" / "snapshots" / "EdgetrainFederated.json"
+TEMPLATE = SNAPSHOTS / "EdgetrainFederated.json"
 BATCHES = "runs/r/rounds/1/batches.json"
 
 

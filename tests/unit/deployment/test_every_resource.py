@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from localcloud.tests.helpers.cloudformation import Cloud, make_cloud
+from tests.helpers.templates.reading import SNAPSHOTS
 
-SNAPSHOTS = Path(__file__).parents[2] / "infrastructure" / "snapshots"
 #: In order of their dependencies.
 STACKS = ("Storage", "Identity", "Inference", "Federated", "Central", "Edge", "Observability", "Site", "SiteWithJobs")
 ASSETS = "cdk-hnb659fds-assets-123456789012-us-east-1"
