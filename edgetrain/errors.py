@@ -453,7 +453,11 @@ class VersionNotSupported(UsageError):
 
 
 class PackageMissing(UsageError):
-    """A pretrained detector or a font of the generated writers is missing, or has another version."""
+    """A pretrained model or a font of the generated writers is missing, or has another version."""
+
+
+class HubUnavailable(PackageMissing):
+    """A pretrained model could not be downloaded from the Hugging Face hub."""
 
 
 class BuildFailed(PermanentError):

@@ -34,6 +34,8 @@ ARG LOCK=train
 ENV NVIDIA_VISIBLE_DEVICES=all NVIDIA_DRIVER_CAPABILITIES=compute,utility
 COPY requirements/${LOCK}.lock requirements/train.lock
 RUN python -m pip install --no-cache-dir --no-deps --require-hashes -r requirements/train.lock
+# Part of the notices of pretrained backbones.
+COPY LICENSE LICENSE
 COPY edgetrain edgetrain
 COPY training_jobs training_jobs
 ENTRYPOINT ["python", "-m", "training_jobs"]

@@ -137,6 +137,7 @@ def described_task(spec: TaskSpec, day_first: bool | None = None) -> Task:
         x=spec.x,
         y=spec.y,
         columns=columns,
+        is_trainer=spec.trainer is not None,
         preprocessing=known,
         x_range=tuple(known[X_RANGE]) if X_RANGE in known else None,
         validation_share=limits.VALIDATION_SHARE if spec.loss in ("regions", "soft_regions") else 0.0,

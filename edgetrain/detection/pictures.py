@@ -30,6 +30,7 @@ __all__ = [
     "media_type",
     "own_formats",
     "read_levels",
+    "read_own_header",
     "read_own_picture",
     "read_picture",
     "resize",
@@ -60,6 +61,8 @@ TURNS: Final = {
 LARGEST_AS_IT_IS: Final = limits.SAGEMAKER_SERVERLESS_PAYLOAD_BYTES // 2
 SIDES_SWAPPED: Final = frozenset({5, 6, 7, 8})
 WITH_ALPHA: Final = frozenset({"LA", "PA", "RGBA"})
+#: How the names of Pillow's modes for grey with more than 8 bits begin.
+DEEP_MODES: Final = ("I", "F")
 UPPER_BITS: Final = (
     "16-bit images of which only the upper 8 bits are used (those of a camera with 10 or 12 bits are almost black)"
 )
@@ -127,6 +130,12 @@ def read_own_picture(path: Path) -> Rgb:
         return np.asarray(_upright(_rgb(_loaded(image)), orientation_of(image)))
 
 
+def read_own_header(path: Path) -> tuple[tuple[int, int], bool]:
+    """Return a trusted file's (width, height) as stored, and whether `read_levels` decodes it. Raises as `read_own_picture` does."""
+    with _own_image(path) as image:
+        return image.size, image.mode.startswith(DEEP_MODES)
+
+
 def read_levels(picture: Path | bytes) -> Levels | None:
     """Decode a grey image with more than 8 bits (a trusted file, or anybody's bytes) without rounding or clipping; None for others.
 
@@ -138,7 +147,7 @@ def read_levels(picture: Path | bytes) -> Levels | None:
     if isinstance(picture, bytes) and not is_deep(picture):
         return None
     with _own_image(picture) if isinstance(picture, Path) else open_image(essence(picture)) as image:
-        if not image.mode.startswith(("I", "F")):
+        if not image.mode.startswith(DEEP_MODES):
             return None
         levels = np.asarray(_upright(_loaded(image), orientation_of(image)), np.float32)
         if not np.isfinite(levels).all():

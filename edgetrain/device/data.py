@@ -5,10 +5,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+import numpy as np
+
 from edgetrain.contracts import INPUT_NAMES, SiteData, TaskSpec
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.images.class_layout import layout_of
-from edgetrain.datasets.one_client import ClientExamples, for_the_owner
+from edgetrain.datasets.one_client import ClientExamples, described_task, for_the_owner
 from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, own_test_set
@@ -32,6 +34,10 @@ USUAL: Final = (".npz", ".csv")
 def as_in_a_policy(name: str, value: str) -> str:
     """Return an option for the owner of a device that has no policy's file."""
     return f"{as_setting(name, value)} (in a --policy)"
+
+
+def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
+    return folder.formats(described_task(spec))[:1] == ["images"]
 
 
 class DataFolder:
@@ -113,15 +119,19 @@ class DataFolder:
             DataFileInvalid: a file belongs to another task.
         """
         read = self._read[1] if self._read and self._read[0] == spec else self._keep(self._folder, spec)
-        return self._for_run(read, least_tests)
+        return self._for_run(read, least_tests, as_floats=spec.kind == "classification")
 
-    def _for_run(self, read: ClientExamples, least_tests: int | None) -> ClientExamples:
+    def _for_run(self, read: ClientExamples, least_tests: int | None, *, as_floats: bool = False) -> ClientExamples:
+        """Hold out a test set if the run needs one. With `as_floats`, images in bytes are chosen as the same ones in float32 are."""
         if least_tests is None or len(read.test_x):
             unused = least_tests is None and len(read.test_x)
             self._tell([f"Test examples, which are used only if metrics are sent: {unused:,}"] if unused else [])
             return read
         hold_out = StableHoldOut(self._settings.test_share, last=self._settings.test_last)
-        held = hold_out.of(OWNER, read.x, read.persons)
+        if as_floats and isinstance(read.x, np.ndarray) and read.x.dtype == np.uint8:
+            held = hold_out.among(OWNER, len(read.x), (image.astype(np.float32).tobytes() for image in read.x))
+        else:
+            held = hold_out.of(OWNER, read.x, read.persons)
         if not held.all() and (divided := read.divided(held)).test_people >= least_tests:
             return divided
         why = (
@@ -164,9 +174,9 @@ class DataFolder:
         return read
 
     def _check_room(self, folder: Folder, spec: TaskSpec) -> None:
-        """Refuse a detector's images before they are decoded, if the system would end the program for them."""
+        """Refuse images before they are decoded, if the system would end the program for them."""
         most = usable_memory() // (COPIES * spec.x.size)
-        if spec.kind == "detection" and len(folder.pictures) > most:
+        if (spec.kind == "detection" or _has_class_folders(folder, spec)) and len(folder.pictures) > most:
             raise DataFileInvalid(
                 f"{self._path} has {len(folder.pictures):,} images: expected at most {most:,}, which fit into this device's memory "
                 f"for model {spec.model}; move some to another folder"

@@ -8,11 +8,13 @@ from datetime import UTC, datetime
 
 from edgetrain import __version__, limits
 from edgetrain.contracts import DeviceReport, VersionFailure
+from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.photographs import read_photograph, scale
 from edgetrain.detection.pictures import Rgb
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.choice import Choice
+from edgetrain.device.doubts import find_doubtful_class
 from edgetrain.device.keeping import Keeper
 from edgetrain.device.models import Models
 from edgetrain.device.own_model import OwnModel
@@ -51,7 +53,7 @@ class Device:
         clock: Callable[[], float],
         keeper: Keeper | None = None,
     ) -> None:
-        """`say` receives messages for people, and `keeper` a detector's images."""
+        """`say` receives messages for people, and `keeper` doubtful images."""
         self._keeper = keeper
         self.task, self.models, self.queue = task, models, queue
         self._api, self._choice, self._say, self._clock = api, choice, say, clock
@@ -67,16 +69,17 @@ class Device:
         """Return the predictor of the running version, if there is one.
 
         Raises:
-            UsageError: images should be sent or kept, but it is not a detector.
+            UsageError: images should be sent, but it is not a detector; or kept, but it is no classifier of images either.
         """
         running = self.models.running
         if running is not None and running.predictor.detector is None and self._choice.given not in {None, "none"}:
             raise UsageError(
                 f"--send is {self._choice.given!r}, but task {self.task} is not a detector: its input is never sent, so leave out --send"
             )
-        if running is not None and running.predictor.detector is None and self._keeper is not None:
+        if running is not None and self._keeper is not None and not _can_keep(running.predictor.interface):
             raise UsageError(
-                f"--keep stores a detector's doubtful images, but task {self.task} is not one: leave out --keep"
+                f"--keep stores the doubtful images of a detector or a classifier of images, but task {self.task} is not one: "
+                "leave out --keep"
             )
         return None if running is None else running.predictor
 
@@ -98,7 +101,7 @@ class Device:
         return Seen(*answer)
 
     def look(self, body: bytes, rgb: Rgb | None = None) -> Seen | None:
-        """Answer a JPEG or PNG of any size as `predict` does. A detector's images that are useful for training are kept or queued.
+        """Answer a JPEG or PNG of any size as `predict` does. Images that are useful for training are kept, and a detector's queued.
 
         `rgb` is the image as the model takes it, if it is decoded already.
 
@@ -107,7 +110,12 @@ class Device:
         """
         rgb = read_photograph(body) if rgb is None else rgb
         seen = self.predict([rgb])
-        if seen is None or seen.answers.detections is None:
+        if seen is None:
+            return None
+        if seen.answers.detections is None:
+            if self._keeper is not None and _can_keep(seen.answers.interface):
+                doubtful = find_doubtful_class(seen.answers)
+                self._keeper.offer(body, rgb, detections=None, doubtful=doubtful, labels=seen.answers.labels)
             return seen
         if self._keeper is not None:
             self._keeper.offer(
@@ -190,3 +198,9 @@ class Device:
             except ApiRefused as error:  # a retry would be refused too
                 self._say(f"the API rejected the image of {sighting.seen_at}: {error}")
             self.queue.done(path)
+
+
+def _can_keep(interface: ModelInterface) -> bool:
+    """Return whether a model's answer for an image is boxes or one class, which an owner can correct."""
+    is_classifier = interface.kind == "classification" and interface.takes == "pictures" and not interface.steps
+    return interface.kind == "detection" or is_classifier

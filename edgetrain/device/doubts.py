@@ -1,4 +1,4 @@
-"""Find the detections of a version that are doubtful: those with a score near its threshold (`edgetrain.detection.thresholds`)."""
+"""Find the doubtful answers of a version: detections with a score near its threshold, or a class that is barely the most probable."""
 
 from dataclasses import dataclass, replace
 from typing import Final, Self
@@ -12,6 +12,8 @@ from edgetrain.prediction.predictor import Inputs, Predictor
 
 #: Reported detections with a lower score are doubtful, if the version has no doubt score.
 DOUBTFUL_SCORE: Final = 0.6
+#: A class is doubtful unless it is this many times as probable as the next one.
+CLEAR_RATIO: Final = 3.0
 
 
 @dataclass(frozen=True)
@@ -39,6 +41,15 @@ class Doubts:
         # A box never suppresses one with a higher score, so these are the detections that `least` gives.
         found = tuple(tuple(one for one in own if one.score >= least) for own in wider.detections or ())
         return replace(wider, detections=found, values=best_scores(found, len(wider.labels))), _below(self.score, wider)
+
+
+def find_doubtful_class(answers: Answers) -> tuple[Detection, ...]:
+    """Return a classifier's answer for the first image as a detection of the whole image, if it is doubtful; otherwise nothing."""
+    probabilities = answers.values[0]
+    second, best = probabilities.argsort(kind="stable")[-2:]
+    if probabilities[best] >= CLEAR_RATIO * probabilities[second]:
+        return ()
+    return (Detection(int(probabilities.argmax()), float(probabilities[best]), 0.0, 0.0, 1.0, 1.0),)
 
 
 def _below(score: float, answers: Answers) -> tuple[Detection, ...]:

@@ -1,19 +1,22 @@
-"""Keep doubtful images on the device for their owner to correct: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`.
+"""Keep doubtful images on the device for their owner to correct.
 
-This is YOLO's layout. The folder belongs to the owner: no visible file in it is ever changed or deleted.
+A detector's have YOLO's layout: `NAME.jpg`, the proposed boxes in `NAME.txt`, and `classes.txt`. A classifier's are `CLASS/NAME.jpg`, in
+the folder of the proposed class. The folder belongs to the owner: no visible file in it is ever changed or deleted.
 """
 
 import os
+import re
 import shutil
 import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 from edgetrain import limits
+from edgetrain.datasets.splits import are_splits
 from edgetrain.detection.detections import DIGITS, Detection
 from edgetrain.detection.photographs import scale
 from edgetrain.detection.pictures import Rgb
@@ -21,11 +24,14 @@ from edgetrain.device.disk import UNFINISHED, Disk, write_file
 from edgetrain.device.kept_apart import mark
 from edgetrain.device.scenes import Scenes, sights_of
 from edgetrain.errors import PictureInvalid, UsageError
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.classes import Classes, listed, plain
+from edgetrain.text.folders import HIDDEN, METADATA
 
 CLASSES_FILE: Final = "classes.txt"
 #: The beginning of the names of unfinished files, which hides them from labelling tools and from `device train`.
 DRAFT: Final = ".edgetrain-"
+#: A name that the usual file systems accept, also those of memory cards.
+FOLDER_NAME: Final = re.compile(r'[^\x00-\x1f/\\:*?"<>|]{1,60}(?<![. ])')
 MEGABYTE: Final = 1_000_000
 
 
@@ -94,13 +100,14 @@ class Keeper:
         body: bytes,
         rgb: Rgb,
         *,
-        detections: Sequence[Detection],
+        detections: Sequence[Detection] | None,
         doubtful: Sequence[Detection],
         labels: Sequence[str],
     ) -> None:
         """Keep an image's file, whose upright pixels are `rgb`, if one of its `doubtful` detections is new.
 
-        Both these and the reported `detections` are proposed: a wrong box is deleted faster than a missing one is drawn.
+        Both these and the reported `detections` are proposed: a wrong box is deleted faster than a missing one is drawn. A classifier
+        has no `detections`, and `doubtful` is its class.
 
         What prevents this, such as a full disk, is said once and is not an error.
         """
@@ -112,7 +119,12 @@ class Keeper:
             return
         self._pause(limits.DEVICE_KEEP_SECONDS)
         try:
-            self._store(scale(body), "".join(map(_line_of, dict.fromkeys([*detections, *doubtful]))).encode(), labels)
+            self._folder.mkdir(exist_ok=True)  # the owner may have moved all of it
+            if detections is None:
+                self._store_in_class(scale(body), doubtful[0].label, labels)
+            else:
+                boxes = "".join(map(_line_of, dict.fromkeys([*detections, *doubtful]))).encode()
+                self._store_with_boxes(scale(body), boxes, labels)
         except PictureInvalid as error:
             self._hindered(f"a doubtful image is not kept: {error}")
         except UsageError as error:
@@ -137,23 +149,33 @@ class Keeper:
             self._obstacle = obstacle
             self._say(obstacle)
 
-    def _store(self, picture: bytes, boxes: bytes, labels: Sequence[str]) -> None:
-        """Write an image after its labels, because an image without them would count as one without objects."""
-        self._folder.mkdir(exist_ok=True)  # the owner may have moved all of it
-        name = f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}"
-        files = {**self._classes(labels), f"{name}.txt": boxes, f"{name}.jpg": picture}
+    def _store_in_class(self, picture: bytes, label: int, labels: Sequence[str]) -> None:
+        """Write an image into the folder of its class. The other classes get theirs, too, so that the owner can move it there."""
+        folders = [self._folder / name for name in name_class_folders(labels)]
+        for folder in folders:
+            folder.mkdir(exist_ok=True)
+        self._store(folders[label] / _new_name(), picture, {})
+
+    def _store_with_boxes(self, picture: bytes, boxes: bytes, labels: Sequence[str]) -> None:
+        image = self._folder / _new_name()
+        classes = {self._folder / name: body for name, body in self._classes(labels).items()}
+        self._store(image, picture, {**classes, image.with_suffix(".txt"): boxes})
+
+    def _store(self, image: Path, picture: bytes, labels: Mapping[Path, bytes]) -> None:
+        """Write an image after the files with its labels, because a detector's image without them would count as one without objects."""
+        files = {**labels, image: picture}
         self._require_room(sum(map(len, files.values())))
         mark(self._folder, self._disk)
-        drafts = {self._folder / f"{DRAFT}{file}{UNFINISHED}": file for file in files}
+        drafts = {self._folder / f"{DRAFT}{file.name}{UNFINISHED}": file for file in files}
         try:
             for draft, file in drafts.items():
                 write_file(self._disk, draft, [files[file]])
             for draft, file in drafts.items():
-                self._disk.replace(draft, self._folder / file)
-                self._disk.sync_folder(self._folder)
+                self._disk.replace(draft, file)
+                self._disk.sync_folder(file.parent)
         except OSError:
-            if not (self._folder / f"{name}.jpg").exists():
-                for path in (self._folder / f"{name}.txt", *drafts):
+            if not image.exists():
+                for path in (image.with_suffix(".txt"), *drafts):
                     self._disk.remove(path)
                 raise
 
@@ -171,10 +193,10 @@ class Keeper:
         return {}
 
     def _require_room(self, size: int) -> None:
-        with os.scandir(self._folder) as entries:
-            for entry in entries:
+        for folder, _, names in os.walk(self._folder):
+            for name in names:
                 with suppress(FileNotFoundError):  # the owner has moved it meanwhile
-                    size += entry.stat().st_size if entry.is_file() else 0
+                    size += Path(folder, name).stat().st_size
         if size > self._options.megabytes * MEGABYTE:
             raise UsageError(
                 f"{self._folder} has reached its limit of {self._options.megabytes:g} MB: move or delete images, or raise --keep-mb"
@@ -184,6 +206,25 @@ class Keeper:
                 f"the disk of {self._folder} has less than {limits.DEVICE_KEEP_FREE_MEGABYTES} MB free, which are left for new "
                 "versions and training: delete some files"
             )
+
+
+def name_class_folders(labels: Sequence[str]) -> list[str]:
+    """Return a folder's name for each class that the reader of images maps back to it: the class's name if possible, or else its number.
+
+    Raises:
+        UsageError: neither is possible.
+    """
+    classes, names = Classes(labels), []
+    for number, label in enumerate(labels):
+        is_usable = FOLDER_NAME.fullmatch(label) and not label.startswith(HIDDEN) and label not in METADATA
+        names.append(label if is_usable and not are_splits([label]) else str(number))
+        if classes.number_of(names[-1]) != number:
+            raise UsageError(f"the class {label!r} cannot be the name of a folder: ask the operator to rename it")
+    return names
+
+
+def _new_name() -> str:
+    return f"{time.strftime('%Y%m%d-%H%M%S')}-{uuid.uuid4().hex[:8]}.jpg"
 
 
 def _line_of(one: Detection) -> str:

@@ -15,7 +15,7 @@ from edgetrain.errors import UsageError
 MARK: Final = ".edgetrain-keep"
 #: A file in a task's training folder on the device, with the path of its data.
 DATA_NOTE: Final = "data_folder"
-REASON: Final = "the model would learn from boxes that nobody has corrected"
+REASON: Final = "the model would learn from labels that nobody has corrected"
 
 
 def mark(kept: Path, disk: Disk) -> None:

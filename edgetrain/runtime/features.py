@@ -5,7 +5,7 @@ import shutil
 import tempfile
 import weakref
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import islice
@@ -18,6 +18,7 @@ from edgetrain import limits
 from edgetrain.contracts import TaskSpec
 from edgetrain.runtime import signatures
 from edgetrain.runtime.interpreters import Interpreters, padded
+from edgetrain.runtime.saved_features import SavedFeatures
 
 Array = npt.NDArray[Any]
 Float32 = npt.NDArray[np.float32]
@@ -38,9 +39,17 @@ class Features:
     """
 
     def __init__(
-        self, interpreters: Interpreters, spec: TaskSpec, most_bytes: int = limits.STORED_FEATURES_BYTES
+        self,
+        interpreters: Interpreters,
+        spec: TaskSpec,
+        most_bytes: int = limits.STORED_FEATURES_BYTES,
+        saved: SavedFeatures | None = None,
     ) -> None:
-        """Use the signature `infer_features` of `interpreters`, if `spec` has features, and keep at most `most_bytes` of them."""
+        """Use the signature `infer_features` of `interpreters`, if `spec` has features, and keep at most `most_bytes` of them.
+
+        Features that are `saved` are not computed, and computed ones are saved there.
+        """
+        self._saved = saved
         self._interpreters, self._spec, self._row_bytes = interpreters, spec, 4 * spec.seen.size
         self._capacity = 0 if spec.features is None else min(most_bytes, _room()) // self._row_bytes
         #: An example's hash -> its place, in rows of the file; the oldest first.
@@ -69,7 +78,11 @@ class Features:
                 self._places.move_to_end(key)
         places = np.full(2 * len(x) if mirrored else len(x), NOWHERE)
         places[: len(keys)] = [self._place_of(key) for key in keys]
-        return partial(self._read, x, places)
+        if self._saved is not None:
+            for key, place in zip(keys, places.tolist(), strict=False):
+                if place not in self._stored and (known := self._saved.read(key, self._spec.seen.size)) is not None:
+                    self._store([place], known[None])
+        return partial(self._read, x, places, keys)
 
     def _open(self) -> None:
         self._file = tempfile.SpooledTemporaryFile(limits.KEPT_FEATURES_BYTES)  # noqa: SIM115 (closed with this object)
@@ -82,7 +95,7 @@ class Features:
             self._stored.discard(self._places[key])
         return self._places[key]
 
-    def _read(self, x: Array, places: Rows, rows: Rows) -> Float32:
+    def _read(self, x: Array, places: Rows, keys: Sequence[bytes], rows: Rows) -> Float32:
         features = np.empty((len(rows), *self._spec.seen.shape), np.float32)
         missing: dict[int, list[int]] = {}  # a row -> its numbers among `rows`
         for number, (row, place) in enumerate(zip(rows.tolist(), places[rows].tolist(), strict=True)):
@@ -93,11 +106,11 @@ class Features:
                 missing.setdefault(row, []).append(number)
         waiting = iter(missing)
         while some := list(islice(waiting, self.at_once)):
-            for row, fresh in zip(some, self._fresh(x, places, np.array(some)), strict=True):
+            for row, fresh in zip(some, self._fresh(x, places, keys, np.array(some)), strict=True):
                 features[missing[row]] = fresh
         return features
 
-    def _fresh(self, x: Array, places: Rows, rows: Rows) -> Float32:
+    def _fresh(self, x: Array, places: Rows, keys: Sequence[bytes], rows: Rows) -> Float32:
         """Compute, store and return the features of at most `at_once` rows. Other missing rows fill the batches, which takes no longer."""
         batch = rows
         if (room := self.at_once - len(rows)) > 0:
@@ -105,16 +118,23 @@ class Features:
             others = (row for row, at in enumerate(places.tolist()) if at not in self._stored and at not in taken)
             batch = np.array([*rows, *islice(others, room)])
         computed = self._computed(x, batch)
+        self._store(places[batch].tolist(), computed)
+        for row, features in zip(batch.tolist(), computed, strict=True):
+            if self._saved is not None and row < len(keys):
+                self._saved.write(keys[row], features)
+        return computed[: len(rows)]
+
+    def _store(self, places: Sequence[int], features: Float32) -> None:
+        """Write each example's features to its place, if it has one."""
         try:
-            for number, place in enumerate(places[batch].tolist()):
+            for number, place in enumerate(places):
                 if 0 <= place < self._capacity:
                     self._file.seek(place * self._row_bytes)
-                    self._file.write(computed[number : number + 1].data)
+                    self._file.write(features[number : number + 1].data)
                     self._stored.add(place)
             self._file.flush()
         except OSError:
             self._leave_disk()
-        return computed[: len(rows)]
 
     def _leave_disk(self) -> None:
         """Give up the file, because other programs have filled its disk. From now on, only what fits into memory is kept."""

@@ -25,6 +25,7 @@ from edgetrain.runtime.metrics.custom_metrics import own_metrics
 from edgetrain.runtime.optimizers import Optimizer, optimizer_of
 from edgetrain.runtime.own_data import Inputs, as_array
 from edgetrain.runtime.private_steps import NoisyGradients, secret_draws
+from edgetrain.runtime.saved_features import SavedFeatures
 from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches
 from edgetrain.runtime.viewed import Viewed
 from edgetrain.runtime.weighting import Weighting, weighting_of
@@ -57,10 +58,17 @@ class Outcome:
 class TrainingProgram:
     """A program with its `task.json`. Not thread-safe."""
 
-    def __init__(self, program: bytes, spec: TaskSpec, engine: EngineName | None = None, threads: int = 1) -> None:
+    def __init__(
+        self,
+        program: bytes,
+        spec: TaskSpec,
+        engine: EngineName | None = None,
+        threads: int = 1,
+        saved: SavedFeatures | None = None,
+    ) -> None:
         """Load `program`, a .tflite file. Its steps run in C if possible, or in the given `engine`.
 
-        It computes in at most `threads` threads. No result depends on their number.
+        It computes in at most `threads` threads. No result depends on their number. `saved` has features that outlast this process.
 
         Raises:
             ProgramInvalid: it is not a program, or its signatures or its plan do not match `spec`.
@@ -71,7 +79,7 @@ class TrainingProgram:
         self.classes = classes_of(spec, self._answer)
         self._check_labels = CHECKS[spec.kind]
         self._engine = self._new_engine(engine)
-        self._features = Features(self._interpreters, spec)
+        self._features = Features(self._interpreters, spec, saved=saved)
         #: Positions of the learned weights; the others are statistics.
         self._learned = [i for i, tensor in enumerate(spec.weights) if tensor.name not in spec.statistics]
         self._draws = np.random.default_rng(0)

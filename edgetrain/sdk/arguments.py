@@ -64,6 +64,7 @@ class Given:
     label_column: str | Sequence[str] | None = None
     client_column: str | None = None
     seed: int = 0
+    model: str | None = None
     earlier_columns: Callable[[str], tuple[str, ...]] | None = None
     #: Gets the progress while a task's file is executed.
     note: Callable[[str], None] | None = None
@@ -128,7 +129,7 @@ def task_and_data(given: Given, reporter: Reporter) -> Iterator[tuple[Task, Spli
     elif given.data is None or isinstance(given.data, str | os.PathLike | DataOptions):
         options = _options(given)
         if isinstance(given.task, str | os.PathLike):
-            with task_for(typed_task(given.task), options, reporter, seed=given.seed) as task:
+            with task_for(typed_task(given.task), options, reporter, seed=given.seed, model=given.model) as task:
                 yield task, _with_test(task, options.data(task, given.seed, reporter), given)
         else:
             if given.data is None and not _is_task(given.task):

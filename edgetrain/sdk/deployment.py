@@ -167,7 +167,9 @@ class Deployment:
         tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
         tables |= {"kind": kind, "class_weight": class_weight}
         tables["earlier_columns"] = lambda known: columns_now(session.federation.data, known)
-        given = Given(task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, **tables)
+        given = Given(
+            task=task, name=name, data=data, test=test, clients=clients, alpha=alpha, seed=seed, model=model, **tables
+        )
         with random_state_kept(), task_and_data(given, reporter) as (chosen, source):
             counting = reporter.counting("Importing the clients' data")
             document = import_task(

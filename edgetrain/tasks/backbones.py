@@ -1,4 +1,4 @@
-"""Pretrained networks from which tasks can start: `mobilenet` for photographs, and `letters` for the strokes of handwriting.
+"""Pretrained networks from which tasks can start: `efficientnet` and `mobilenet` for photographs, and `letters` for handwriting.
 
 `letters` was trained on generated writers (`edgetrain.datasets.synthetic.writers`) by `python -m tools.letters_backbone`, and has this
 project's licence.
@@ -54,17 +54,33 @@ def letters(*, pretrained: bool = True) -> "keras.Model":
     return model
 
 
-def mobilenet(side: int = 320, *, tuned: bool = False) -> "keras.Model":
+def efficientnet(side: int = 224) -> "keras.Model":
+    """Return a frozen EfficientNet-B0 from images [side, side, 3], with pixels from 0 to 255, to 4,976 features for a classifier.
+
+    The features are the averages of six of its layers, normalised to a vector of length 10. The weights (21 MB, Apache-2.0) are those
+    of `timm/efficientnet_b0.ra_in1k`, trained on ImageNet. They are downloaded once from the Hugging Face hub, or read from the folder
+    that `EDGETRAIN_PRETRAINED_FOLDER` names. Versions of a model that contains this network get its notice as their `LICENSE`.
+
+    Raises:
+        PackageMissing: the weights cannot be downloaded, or have other bytes than the published ones.
+    """
+    from edgetrain.tasks.efficientnet import build_network
+
+    return build_network(side, lambda _: None)
+
+
+def mobilenet(side: int = 320, *, tuned: bool = False, pooled: bool = False) -> "keras.Model":
     """Return a frozen MobileNetV2 from images [side, side, 3], with pixels from 0 to 255, to three feature maps.
 
     Their strides are 8, 16 and 32, with 32, 160 and 320 channels of about unit variance. The weights are those of the pretrained detector
     `objects` (Apache-2.0); versions of a model that contains this network get its notice as their `LICENSE`.
 
     With `tuned=True` it has only the first two maps, and its seven blocks of stride 16 learn. They need a learning rate below 0.001.
+    With `pooled=True` it returns features for a classifier, as `efficientnet` does: they are worse, but need no download.
 
     Raises:
         PackageMissing: the pretrained detector is not installed.
     """
     from edgetrain.tasks.mobilenet import network
 
-    return network(side, tuned=tuned)
+    return network(side, tuned=tuned, pooled=pooled)

@@ -3,7 +3,7 @@
 The detector's file has its batch normalisation folded into the convolutions, so the network has only convolutions and sums.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 import numpy as np
@@ -12,11 +12,15 @@ from ai_edge_litert import schema_py_generated as schema
 from keras import Input, Model, layers
 
 from edgetrain import keys
+from edgetrain.detection.examples import example_of
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.half_precision import CONVOLUTIONS, operator_of
+from edgetrain.tasks.pooled_features import pool_features
 
 #: Numbers of the layers whose outputs are returned -> the standard deviation of these on photographs. Their means are near 0.
 OUTPUTS: Final = {20: 3.2, 35: 3.1, 46: 2.4, 62: 0.85}
+#: Numbers of the layers from which a classifier's features are pooled: the last depthwise convolution of four stages, and the last layer.
+POOLED: Final = (18, 33, 44, 61, 63)
 #: If the network is tuned, it ends with the layers of stride 16, and only these learn.
 TUNED: Final = range(21, 47)
 ACTIVATIONS: Final = {schema.ActivationFunctionType.NONE: None, schema.ActivationFunctionType.RELU6: "relu6"}
@@ -27,7 +31,7 @@ NOTICE: Final = (
 Float32 = npt.NDArray[np.float32]
 
 
-def network(side: int, *, tuned: bool = False) -> Any:
+def network(side: int, *, tuned: bool = False, pooled: bool = False) -> Any:
     """Return the model of `edgetrain.tasks.backbones.mobilenet`.
 
     Raises:
@@ -36,18 +40,32 @@ def network(side: int, *, tuned: bool = False) -> Any:
     files = objects.pretrained_files()
     picture = Input((side, side, 3))
     scaled = layers.Rescaling(objects.INPUT.scale, objects.INPUT.offset, name="range")(picture)
-    last = TUNED[-1] if tuned else max(OUTPUTS)
-    fine, middle, deeper, *coarse = (
-        layers.Rescaling(1 / OUTPUTS[number], name=f"map{number}")(output)
-        for number, output in _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled, last)
-        if number in OUTPUTS
-    )
-    model = Model(picture, [fine, layers.Concatenate(name="middle")([middle, deeper]), *coarse], name="backbone")
+    wanted = POOLED if pooled else OUTPUTS
+    last = TUNED[-1] if tuned else max(wanted)
+    outputs = _outputs(schema.ModelT.InitFromPackedBuf(files[keys.MODEL_FILE], 0), scaled, last)
+    maps = {number: output for number, output in outputs if number in wanted}
+    model = Model(picture, _pool_maps(picture, [*maps.values()]) if pooled else _scale_maps(maps), name="backbone")
     model.trainable = tuned
     for number in range(TUNED[0]):
         model.get_layer(f"layer{number}").trainable = False
     model.licence = NOTICE.encode() + files[keys.LICENSE_FILE]
     return model
+
+
+def _pool_maps(image: Any, maps: list[Any]) -> Any:
+    """Return a classifier's features. The file has no statistics of its layers, so they are centred on those of one photograph."""
+    photograph, _ = example_of(objects.golden_picture(), image.shape[1:])
+    outputs = Model(image, maps)(photograph[None].astype(np.float32))
+    # Rounded, because the last digits depend on the processor.
+    return pool_features(maps, [np.mean(output, axis=(0, 1, 2)).round(2) for output in outputs])
+
+
+def _scale_maps(maps: Mapping[int, Any]) -> list[Any]:
+    """Return a detector's maps, one for each stride and with about unit variance, from the outputs of the layers in `OUTPUTS`."""
+    fine, middle, deeper, *coarse = (
+        layers.Rescaling(1 / OUTPUTS[number], name=f"map{number}")(output) for number, output in maps.items()
+    )
+    return [fine, layers.Concatenate(name="middle")([middle, deeper]), *coarse]
 
 
 def _outputs(file: Any, picture: Any, last: int) -> Iterator[tuple[int, Any]]:

@@ -20,11 +20,12 @@ CACHE: Final = PROJECT / "build" / "serving"
 MODEL: Final = "model.tar.gz"
 #: The files of the training image: the trainer, and everything on which tasks and their data depend.
 TRAINING_CONTEXT: Final = (
-    DOCKERFILE,
+    *(DOCKERFILE, "LICENSE", "edgetrain/deployment/__init__.py", "edgetrain/deployment/files.py"),
     *("requirements/train.lock", "requirements/train-gpu.lock"),
     *(f"edgetrain/{module}.py" for module in ("__init__", "errors", "keys", "limits", "moved")),
     *(f"edgetrain/{package}/**/*.py" for package in ("contracts", "datasets", "detection", "federated", "runtime")),
     *(f"edgetrain/{package}/**/*.py" for package in ("checks", "prediction", "support", "tables", "tasks", "text")),
+    *("edgetrain/tasks/builtin/objects.jpg", "edgetrain/tasks/letters.safetensors"),
     "training_jobs/*.py",
 )
 #: Tasks whose endpoint has a model from the beginning -> the function that creates it.

@@ -178,7 +178,8 @@ def run(
         Path | None,
         typer.Option(
             metavar="DIR",
-            help="Store a detector's doubtful images in this folder, with the proposed boxes as YOLO labels, for you to correct.",
+            help="Store doubtful images in this folder for you to correct: with a detector's boxes as YOLO labels, or in the folder of "
+            "a classifier's answer.",
             show_default=False,
         ),
     ] = None,

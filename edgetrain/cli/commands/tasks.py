@@ -120,13 +120,21 @@ def new(
         bool,
         typer.Option("--full", help="Write a class with all settings of a task, not only a function for the model."),
     ] = False,
+    images: Annotated[
+        bool,
+        typer.Option("--images", help="Write a classifier of images with these --classes, on a pretrained network."),
+    ] = False,
+    model: Annotated[
+        str | None,
+        typer.Option(help="For --images: the network; efficientnet, mobilenet or small.", show_default="efficientnet"),
+    ] = None,
     label_column: Annotated[
         str | None, typer.Option(metavar="NAME", help="For tables: the column to predict.", show_default=False)
     ] = None,
     classes: Annotated[
         str | None,
         typer.Option(
-            metavar="A,B,...", help="Its classes. A label that is a number has --bounds instead.", show_default=False
+            metavar="A,B,...", help="The classes. A label that is a number has --bounds instead.", show_default=False
         ),
     ] = None,
     bounds: Annotated[
@@ -156,13 +164,22 @@ def new(
     """Create the file of a new task.
 
     The file defines a small working classifier for rows of numbers, for you to edit. With `--label-column` it is a task for tables
-    with these public values, as sites with a privacy budget need it. Existing files are not overwritten.
+    with these public values, as sites with a privacy budget need it. With `--images` it classifies photographs that are only at
+    sites or on devices. Existing files are not overwritten.
     """
     from edgetrain.sdk.documents import NewTaskDocument
     from edgetrain.tasks.files.new_task import write_task
 
-    source = None
-    if any(option is not None for option in (label_column, classes, bounds, categories, missing)):
+    source, for_tables = None, any(option is not None for option in (label_column, bounds, categories, missing))
+    if images and (full or for_tables):
+        raise UsageError(
+            "--images is given with --full or with options for tables: expected only --classes and --model"
+        )
+    if images:
+        source = _propose_for_images(classes, model)
+    elif model is not None:
+        raise UsageError("--model chooses a network for images: expected --images, too")
+    elif for_tables or classes is not None:
         from edgetrain.sdk.data.options import DataOptions
         from edgetrain.sdk.tasks.from_bounds import source_from_bounds
 
@@ -179,6 +196,9 @@ def new(
         console.emit(document)
         return
     console.result(str(file))
+    if images:
+        console.note(f"Next: `edgetrain federate --task {shlex.quote(str(file))} --devices N`, or --sites for sites.")
+        return
     if source is not None:
         console.note(f"Next: `edgetrain sites invite NAME --task {shlex.quote(str(file))} --server --epsilon 8`.")
         return
@@ -186,6 +206,18 @@ def new(
         f"The task works without changes. Next: `edgetrain data import --task {shlex.quote(str(file))}`, or add --csv DIR for "
         "your own data."
     )
+
+
+def _propose_for_images(classes: str | None, model: str | None) -> str:
+    """Return the source of a classifier of images, and say why it has its network."""
+    from edgetrain.sdk.data.options import DataOptions
+    from edgetrain.sdk.data.public_values import classes_of
+    from edgetrain.sdk.tasks.image_proposals import propose_from_classes
+
+    source, reasons = propose_from_classes(classes_of(DataOptions(classes=classes)), model, console.note)
+    for reason in reasons:
+        console.note(reason)
+    return source
 
 
 @group.command()

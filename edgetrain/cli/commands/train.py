@@ -213,7 +213,7 @@ def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: 
     make_importable()
     from training_jobs.local import train_locally
 
-    with task_for(task, options, console) as chosen:
+    with task_for(task, options, console, model=settings["model"]) as chosen:
         name = chosen.name  # `task` may be a file
         data = options.data(chosen, settings["seed"] or 0, console) if options.given() else None
         source = data if isinstance(data, ClientSource) else None

@@ -2,9 +2,9 @@
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict, replace
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, ClassVar, Final
 
@@ -14,12 +14,14 @@ import numpy.typing as npt
 from edgetrain.datasets.boxes.formats import other_format
 from edgetrain.datasets.decoded import Decoded
 from edgetrain.datasets.images.class_layout import Sorted, layout_of
+from edgetrain.datasets.images.networks import COLOURS
+from edgetrain.datasets.images.survey import naming_the_image, survey_images
 from edgetrain.datasets.sources import ClientPart, ClientSource, checked_examples
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, own_test_set
 from edgetrain.detection.examples import example_of
-from edgetrain.detection.pictures import UPPER_BITS, is_deep, read_levels
-from edgetrain.errors import DataFileInvalid, PictureInvalid, UsageError
+from edgetrain.detection.pictures import UPPER_BITS, is_deep
+from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.prediction.interfaces import is_like_picture
 from edgetrain.tasks.base import Task
 from edgetrain.text.classes import Classes
@@ -31,22 +33,6 @@ HEADER: Final = 25
 DEEP: Final = (
     "Images with 16 bits (divided by 256) or floats, whose pixels may not span 0 to 255, so the model has to scale them"
 )
-
-
-def pixel_range(paths: Iterable[Path]) -> tuple[float, float]:
-    """Return the lowest and the highest pixel that a model gets from these images. One with 8 bits counts as 0 to 255.
-
-    Raises:
-        DataFileInvalid: an image cannot be read.
-    """
-    ends = set[float]()
-    for path in paths:
-        try:
-            levels = read_levels(path)
-        except PictureInvalid as error:
-            raise DataFileInvalid(f"{path}: {error}") from error
-        ends |= {0, 255} if levels is None else {float(levels.min()), float(levels.max())}
-    return (min(ends), max(ends)) if len(ends) > 1 else (0, 255)
 
 
 class ClassFolders(ClientSource):
@@ -97,7 +83,15 @@ class ClassFolders(ClientSource):
             ]
             for client, pictures in self._pictures.items()
         }
-        return {"kind": self.kind, "pictures": hashes, "hold_out": asdict(self._hold_out)}
+        stored = {"dtype": "uint8"} if self._fits_bytes else {}
+        return {"kind": self.kind, "pictures": hashes, "hold_out": asdict(self._hold_out), **stored}
+
+    @cached_property
+    def _fits_bytes(self) -> bool:
+        """Return whether all clients' examples are uint8, which takes a quarter of the room. A trainer's code always gets float32."""
+        if self._task.is_trainer or self._task.x.shape[-1] != COLOURS or self._task.x_range is not None:
+            return False
+        return not survey_images(one.path for pictures in self._pictures.values() for one in pictures).deep
 
     def __len__(self) -> int:
         """Return the number of parts: a training and a test part for each client."""
@@ -110,24 +104,25 @@ class ClassFolders(ClientSource):
             for picture in pictures:
                 if classes.number_of(picture.label) is None:
                     raise DataFileInvalid(f"{picture.path.parent}: {classes.refusal(picture.label)}")
-            x = np.stack([self._read(picture.path, seen) for picture in pictures]).astype(np.float32)
+            x = np.empty((len(pictures), *self._task.x.shape), np.uint8 if self._fits_bytes else np.float32)
+            for row, picture in zip(x, pictures, strict=True):
+                row[...] = self._read(picture.path, seen)
             self.notes = [*self._left_out, *seen.sentences()]
-            y = np.array([classes.number_of(picture.label) for picture in pictures], np.int64)
-            x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
+            y = np.array([classes.number_of(picture.label) for picture in pictures], np.int32)
+            if not self._fits_bytes:
+                x, y = checked_examples(self._task, f"images of {client or 'the test split'}", x, y)
             own = np.array([picture.split is Split.TEST for picture in pictures])
             files = (picture.path.read_bytes() for picture in pictures)
             held_out = own if self._has_test else self._hold_out.among(client, len(y), files)
             for part in (False, True):
-                if (held_out == part).any():
-                    yield ClientPart(client, part, x[held_out == part], y[held_out == part])
+                if (chosen := held_out == part).any():
+                    yield ClientPart(client, part, x if chosen.all() else x[chosen], y[chosen])
 
     def _read(self, path: Path, seen: Remarks) -> npt.NDArray[Any]:
         shape = self._task.x.shape
         decode = partial(example_of, path, shape)
-        try:
+        with naming_the_image(path):
             example, has_levels = decode() if self._decoded is None else self._decoded.get(path, shape, decode)
-        except PictureInvalid as error:
-            raise DataFileInvalid(f"{path}: {error}") from error
         with path.open("rb") as file:
             if has_levels or is_deep(file.read(HEADER)):
                 seen.add(DEEP if has_levels else UPPER_BITS, path.name)

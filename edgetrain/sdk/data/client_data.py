@@ -11,6 +11,7 @@ import numpy as np
 
 from edgetrain import __version__, keys, limits
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
+from edgetrain.datasets.images.class_folders import ClassFolders
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
 from edgetrain.detection.model_choice import MODEL_REASON
 from edgetrain.errors import DataFileInvalid, DataInvalid
@@ -129,7 +130,7 @@ def store_clients(
     bucket = federation.outputs.data_bucket
     pictures = StoredPictures(data, bucket, task.name, source.labels) if task.kind == "detection" else None
     done = _Import(data, task.name, dataset_id, existing, encoding, pictures)
-    if pictures is not None:  # a function holds them in memory
+    if pictures is not None or source.kind == ClassFolders.kind:  # a function holds them in memory
         test_examples = min(test_examples, max(1, limits.MEASURED_PICTURES_BYTES // task.x.size))
     tests, validations = HeldOutSample(test_examples, seed), HeldOutSample(test_examples, seed)
     for number, held_out in enumerate(_stored(done, source, check)):

@@ -3,10 +3,11 @@
 import hashlib
 from collections.abc import Callable
 
+from safetensors.numpy import load
+
 from edgetrain import keys, limits
 from edgetrain.contracts import DetectorSpec
 from edgetrain.deployment.files import bundled_file
-from edgetrain.sdk.models.detr_weights import read_weights
 from edgetrain.support.user_cache import writable_folder
 from edgetrain.support.whole_files import replace_file
 from edgetrain.tasks.builtin import objects
@@ -25,8 +26,8 @@ def detr_files(say: Callable[[str], None]) -> dict[str, bytes]:
     cached = folder / keys.MODEL_FILE
     model = cached.read_bytes() if cached.is_file() else b""
     if hashlib.sha256(model).hexdigest() != detr.MODEL_SHA256:
-        weights = read_weights(folder, say)
-        say(f"converting {detr.REPOSITORY} to LiteRT")
+        weights = load(detr.WEIGHTS.read(say))
+        say(f"converting {detr.WEIGHTS.repository} to LiteRT")
         model = convert(weights, detr.INPUT, detr.CATEGORIES)
     files = {
         keys.MODEL_FILE: model,

@@ -18,6 +18,7 @@ from edgetrain.contracts import (
     Refusal,
     RunRecord,
     SelectedCohort,
+    TaskSpec,
     TrainClientRequest,
 )
 from edgetrain.errors import ProgramInvalid, TaskInvalid
@@ -26,12 +27,17 @@ from edgetrain.rounds.run_loop import Train
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.rounds.train_client import Programs, train_client
 from edgetrain.runtime.metrics.tallies import Tally
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.programs import Program
+from edgetrain.runtime.saved_features import SavedFeatures
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.runtime.trainers.thread_limits import OPENMP, libraries_limited_to, thread_variables
 from edgetrain.sdk.simulation.processes import Processes
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
 from edgetrain.support.cores import usable_cores
+from edgetrain.support.delivery import Delivery
+from edgetrain.support.user_cache import cache_folder
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.silence import quiet
 
@@ -41,8 +47,16 @@ PATIENCE_SECONDS: Final = 1e9
 MOST_NOTES: Final = 5
 #: Batches that take less are sent to a process together, because sending one takes two milliseconds.
 SHORT_SECONDS: Final = 0.04
+
+
+def _load_with_saved_features(body: bytes, spec: TaskSpec, delivery: Delivery) -> Program:
+    """Load a program that shares its features with the other processes, and with later simulations."""
+    saved = SavedFeatures.open(cache_folder("features"), body, spec)
+    return load_program(body, spec, delivery) if saved is None else TrainingProgram(body, spec, saved=saved)
+
+
 #: The training program of this process.
-PROGRAMS: Final = Programs(load_program)
+PROGRAMS: Final = Programs(_load_with_saved_features)
 
 
 def folder_stores(folder: Path, state_table: MemoryStateTable, *, is_private: bool = False) -> RoundStores:

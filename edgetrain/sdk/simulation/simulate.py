@@ -134,7 +134,15 @@ def simulate(
     tables: dict[str, Any] = {"labels": labels, "label_column": label_column, "client_column": client_column}
     tables |= {"kind": kind, "class_weight": class_weight}
     given = Given(
-        task=task, data=data, test=test, test_share=test_share, clients=clients, alpha=alpha, seed=seed, **tables
+        task=task,
+        data=data,
+        test=test,
+        test_share=test_share,
+        clients=clients,
+        alpha=alpha,
+        seed=seed,
+        model=model,
+        **tables,
     )
     allow_many_files()  # a robust rule opens all updates of a round
     with ExitStack() as stack:

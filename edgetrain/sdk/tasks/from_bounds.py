@@ -18,7 +18,7 @@ def source_from_bounds(options: DataOptions) -> str:
     if public is None or not isinstance(label, str) or not label.strip():
         raise UsageError(
             "a task for tables needs --label-column, and --bounds or --categories for each input, as in --label-column outcome "
-            "--classes no,yes --bounds age=18:90"
+            "--classes no,yes --bounds age=18:90; one for images needs --images"
         )
     missing = [options.missing] if isinstance(options.missing, str) else options.missing or []
     survey = survey_of(public, label.strip(), missing=missing)

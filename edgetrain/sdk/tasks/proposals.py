@@ -2,10 +2,8 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from edgetrain.contracts import TaskOrigin
 from edgetrain.errors import UsageError
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.sdk.data.options import Learned as Kind
@@ -20,11 +18,17 @@ if TYPE_CHECKING:
 
 @contextmanager
 def task_for(
-    name: str, options: DataOptions, reporter: Reporter = SILENT, frames: Mapping[str, Any] | None = None, seed: int = 0
+    name: str,
+    options: DataOptions,
+    reporter: Reporter = SILENT,
+    frames: Mapping[str, Any] | None = None,
+    seed: int = 0,
+    model: str | None = None,
 ) -> Iterator["Task"]:
     """Yield the task of this name. If it does not exist, generate it from tables (or these `frames`), images or a public data set.
 
-    The file of a generated task is removed if the block raises, because the data may have been wrong. `seed` is that of the import.
+    The file of a generated task is removed if the block raises, because the data may have been wrong. `seed` is that of the import, and
+    `model` the user's choice of a model, which decides the network of a task from images.
 
     Raises:
         UsageError, TaskNotFound, TaskInvalid: the task does not exist, and cannot be generated.
@@ -53,9 +57,10 @@ def task_for(
     if dataset is not None:
         source, reasons = public_task_source(dataset), list[str]()
     elif kind == "images":
-        source, reasons = _from_pictures(
-            existing_folder("--images", options.images or ""), options.clients, classes_of(options)
-        )
+        from edgetrain.sdk.tasks.image_proposals import propose_from_folder
+
+        images = existing_folder("--images", options.images or "")
+        source, reasons = propose_from_folder(images, options.clients, classes_of(options), model, reporter.note)
     else:
         _check_options(options, public)
         tables = tables_of(options, frames)
@@ -131,24 +136,3 @@ def _reasons(survey: "TableSurvey", *, is_series: bool, is_public: bool) -> list
             "If the rows are a time series, a random test set makes the model look better than it is (use --test-last)."
         )
     return reasons
-
-
-def _from_pictures(folder: Path, clients: int | None, classes: tuple[str, ...]) -> tuple[str, list[str]]:
-    from edgetrain.datasets.images.class_folders import pixel_range
-    from edgetrain.datasets.images.class_layout import layout_of
-    from edgetrain.datasets.proposals import picture_task_source
-    from edgetrain.text.classes import listed
-
-    if classes:
-        return picture_task_source(classes, TaskOrigin(kind="public")), [
-            f"The classes are those of --classes ({listed(classes)})."
-        ]
-    layout = layout_of(folder, clients)
-    labels, owners = (sorted({getattr(picture, part) for picture in layout.pictures}) for part in ("label", "client"))
-    reason = (
-        f"The folders are clients ({listed(owners)}), and their subfolders are classes"
-        if layout.has_owners
-        else "The folders are classes"
-    )
-    pixels = pixel_range(picture.path for picture in layout.pictures)
-    return picture_task_source(labels, pixels=pixels), [f"{reason} ({listed(labels)})."]

@@ -16,14 +16,13 @@ from edgetrain.contracts import DetectorInput, DetectorSpec, GoldenTest, SsdAnch
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import PackageMissing
 from edgetrain.support.archives import pack
+from edgetrain.tasks.hub import FOLDER_VARIABLE
 
 TASK: Final = PRETRAINED_TASK
 PACKAGE: Final = "@mediapipe/objectron"
 VERSION: Final = "0.4.1675468480"
 SOURCE: Final = f"npm:{PACKAGE}@{VERSION}"
 LICENCE: Final = "Apache-2.0"
-#: Names the folder in which a training job has the result of `pretrained_files` (`edgetrain.tasks.files.job_archive`).
-FOLDER_VARIABLE: Final = "EDGETRAIN_PRETRAINED_FOLDER"
 
 ASSETS: Final = "objectron_solution_packed_assets.data"
 ASSETS_SHA256: Final = "470986ca5df183f41698da6de74b027d838fe289d77b5ab094497d350bee664e"
@@ -96,8 +95,9 @@ def pretrained_files(package: Path | None = None) -> dict[str, bytes]:
     Raises:
         PackageMissing: the package is not installed, or is another version.
     """
-    if package is None and (folder := os.environ.get(FOLDER_VARIABLE)):
-        return {file.name: file.read_bytes() for file in Path(folder).iterdir()}
+    folder = os.environ.get(FOLDER_VARIABLE)
+    if package is None and folder and Path(folder, keys.DETECTOR_FILE).is_file():  # in a training job
+        return {file.name: file.read_bytes() for file in Path(folder).iterdir() if file.is_file()}
     # Imported late: the training image has this module, but no application.
     from edgetrain.deployment.files import bundled_file
     from edgetrain.deployment.npm import npm_package

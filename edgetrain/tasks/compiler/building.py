@@ -29,6 +29,7 @@ from edgetrain.tasks.compiler.built_programs import (
 from edgetrain.tasks.compiler.specs import INITIAL_SEED
 from edgetrain.tasks.compiler.trainers import trainer_program
 from edgetrain.tasks.files.memory import note_obstacle, recall, recorded, remember
+from edgetrain.tasks.files.model_file import MODEL, ShortTask
 from edgetrain.tasks.files.plain_values import text_of
 from edgetrain.tasks.files.recording import has_keras
 from edgetrain.tasks.files.stand_ins import attributes_of, changes_of, known_file, real_task, with_attributes
@@ -42,6 +43,8 @@ if TYPE_CHECKING:
 Progress = Callable[[str], None]
 
 IN_LITERT: Final = "this model trains in LiteRT, which is slower than the engine in C"
+#: A kernel and a bias. Behind frozen layers, their steps take so little of the time that the engine does not matter.
+LINEAR_WEIGHTS: Final = 2
 #: What is remembered about a model of a task's file.
 PROGRAM, DESCRIPTION = "program", "description"
 
@@ -168,7 +171,7 @@ def _converted(model: "Prepared", progress: Progress) -> BuiltProgram:
         slow = None if spec.plan else exporting.unplanned_because(learner, spec)
     if not spec.weights:
         report("all layers of this model are frozen: training will not change it")
-    elif slow is not None:
+    elif slow is not None and not (halves and len(spec.weights) <= LINEAR_WEIGHTS):
         report(f"{IN_LITERT}: {slow}")
     with quiet():
         program = exporting.export_program(learner, spec, front=halves and halves.front)
@@ -294,9 +297,13 @@ def chosen_model(task: Task, model: str | None) -> str:
         UsageError: the task has no model of this name.
     """
     names = list(models_of(task))
-    if model is not None and model not in names:
-        raise UsageError(f"task {task.name} has no model {model!r}: expected one of {', '.join(names)}")
-    return model or names[0]
+    is_short = isinstance(task, ShortTask)
+    if model is None or (model == MODEL and is_short):
+        return names[0]
+    if model not in names:
+        remedy = "; a generated task gets another one if you delete its file, or choose a new name" * is_short
+        raise UsageError(f"task {task.name} has no model {model!r}: expected one of {', '.join(names)}{remedy}")
+    return model
 
 
 def _frozen(model: Any, spec: TaskSpec, report: Progress) -> tuple[TaskSpec, dict[str, bytes]]:

@@ -70,6 +70,8 @@ SOURCES: Final = (
     "tasks/compiler/lowering/*.py",
     "tasks/compiler/planning/*.py",
     "tasks/mobilenet.py",
+    "tasks/pooled_features.py",
+    "tasks/efficientnet.py",
     "tasks/compiler/modes.py",
     "tasks/model_shapes.py",
     "tasks/models.py",

@@ -5,17 +5,19 @@ from typing import Final
 from edgetrain import keys
 from edgetrain.contracts import DetectorInput, GoldenTest
 from edgetrain.contracts.detectors import DEVICE_MEMORY
+from edgetrain.tasks.hub import WEIGHTS_FILE, HubWeights
 
-NAME: Final = "detr-resnet-50"
-REPOSITORY: Final = f"facebook/{NAME}"
-REVISION: Final = "1d5f47bd3bdd2c4bbfa585418ffe6da5028b4c0b"
-SOURCE: Final = f"huggingface:{REPOSITORY}"
+WEIGHTS: Final = HubWeights(
+    repository="facebook/detr-resnet-50",
+    revision="1d5f47bd3bdd2c4bbfa585418ffe6da5028b4c0b",
+    sha256="830f5e2eeaada8c8c8281779dcc8ab12833972eb8514ed0a35be6c1d4420ad81",
+    size=166_587_896,
+)
+NAME: Final = WEIGHTS.name
+SOURCE: Final = f"huggingface:{WEIGHTS.repository}"
 LICENCE: Final = "Apache-2.0"
 TITLE: Final = "COCO's 80 classes (DETR with a ResNet-50)"
 
-WEIGHTS: Final = "model.safetensors"
-WEIGHTS_BYTES: Final = 166_587_896
-WEIGHTS_SHA256: Final = "830f5e2eeaada8c8c8281779dcc8ab12833972eb8514ed0a35be6c1d4420ad81"
 #: Of the converted model. A cached file with other bytes is damaged, or comes from another release.
 MODEL_SHA256: Final = "5deab266721c36df101a4126a894166f228cf0f2cb8ecd3e4cf9919fe9cb3b43"
 
@@ -23,17 +25,17 @@ MODEL_SHA256: Final = "5deab266721c36df101a4126a894166f228cf0f2cb8ecd3e4cf9919fe
 LINEAGE: Final = {
     "architecture": "pretrained",
     "source": SOURCE,
-    "revision": REVISION,
+    "revision": WEIGHTS.revision,
     "licence": LICENCE,
-    "package_file": WEIGHTS,
-    "package_file_sha256": WEIGHTS_SHA256,
+    "package_file": WEIGHTS_FILE,
+    "package_file_sha256": WEIGHTS.sha256,
     "trained_on": "COCO 2017",
     DEVICE_MEMORY: 1024,
 }
 
 NOTICE: Final = f"""model.tflite: DETR with a ResNet-50, trained on COCO 2017 by N. Carion, F. Massa, G. Synnaeve, N. Usunier,
-A. Kirillov and S. Zagoruyko (Facebook AI). The weights come from the file {WEIGHTS} of
-{REPOSITORY} on the Hugging Face hub, revision {REVISION},
+A. Kirillov and S. Zagoruyko (Facebook AI). The weights come from the file {WEIGHTS_FILE} of
+{WEIGHTS.repository} on the Hugging Face hub, revision {WEIGHTS.revision},
 which is licensed under the Apache License, Version 2.0, below.
 
 Edgetrain changed them: it converted the model to LiteRT with a fixed input size, folded the batch

@@ -1,4 +1,4 @@
-"""The archive with the parts of a task that the training image lacks: the user's source files, and the pretrained detector."""
+"""The archive with the parts of a task that the training image lacks: the user's source files, and pretrained weights."""
 
 import os
 import tempfile
@@ -7,11 +7,13 @@ from typing import Final
 
 from edgetrain import keys
 from edgetrain.support.archives import pack, unpack
+from edgetrain.tasks import efficientnet
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.class_weights import class_weight_of
 from edgetrain.tasks.compiler.built_programs import BuiltProgram
 from edgetrain.tasks.files.loading import IN_MEMORY, file_of_task
+from edgetrain.tasks.hub import FOLDER_VARIABLE
 from edgetrain.tasks.silence import quiet
 from edgetrain.text.python_sources import content_of, files_of
 
@@ -26,7 +28,7 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
     """Return the archive for a task with this build, or None if a job needs none.
 
     Raises:
-        PackageMissing: the pretrained detector is not installed.
+        PackageMissing: the weights of its backbone are not available.
     """
     if task.is_trainer:
         return None
@@ -39,8 +41,11 @@ def job_archive(task: Task, built: BuiltProgram) -> bytes | None:
         files |= _saved_model(task)
         if not files:
             return None
+    notices = built.files.get(keys.LICENSE_FILE, b"").decode(errors="replace")
+    if efficientnet.NOTICE in notices:
+        files[f"{PRETRAINED}/{efficientnet.WEIGHTS.path}"] = efficientnet.WEIGHTS.read(lambda _: None)
     # A detector's frozen layers may have been read from `objects` by the task itself.
-    if keys.LICENSE_FILE in built.files or (built.spec.kind == "detection" and built.spec.constants):
+    if objects.NOTICE in notices or (built.spec.kind == "detection" and built.spec.constants):
         files |= {f"{PRETRAINED}/{name}": body for name, body in objects.pretrained_files().items()}
     return pack(files) if files else None
 
@@ -76,7 +81,7 @@ def use_archive(body: bytes, folder: Path) -> Path | None:
     """
     unpack(body, folder)
     if (folder / PRETRAINED).is_dir():
-        os.environ[objects.FOLDER_VARIABLE] = str(folder / PRETRAINED)
+        os.environ[FOLDER_VARIABLE] = str(folder / PRETRAINED)
     if not (folder / ENTRY).is_file():
         return None
     os.chdir(folder / SOURCES)

@@ -54,12 +54,14 @@ class ShortTask(Task):
     shapes: ClassVar[ModelShapes]
     #: The model that the file has, unless it has a function.
     original: ClassVar[Any]
+    #: The name of its only model. A generated file may set it.
+    model_name: ClassVar[str] = MODEL
     _build: ClassVar[Callable[[], Any]]
     _load: ClassVar[Callable[[], Any] | None]
 
     def models(self) -> Mapping[str, Callable[[], "keras.Model"]]:
         """Return the file's only model."""
-        return {MODEL: type(self)._build}
+        return {self.model_name: type(self)._build}
 
     def load(self) -> Examples:
         """Return the result of the file's `load`: `x, y`, or `(x, y), (test_x, test_y)` as in Keras's data sets, or `Examples`.
@@ -126,6 +128,8 @@ def short_task(module: ModuleType, path: Path, example: tuple[int, ...] | None =
     settings |= {name: getattr(module, name) for name, kind in TAKEN_IF if isinstance(vars(module).get(name), kind)}
     if GENERATED in (module.__doc__ or ""):
         settings.setdefault("task_origin", TaskOrigin(kind="clients"))
+        if isinstance(vars(module).get("model_name"), str):  # other files use this name for other things
+            settings["model_name"] = module.model_name
     functions = {
         name: value for name, value in vars(module).items() if callable(value) and name in settings.get("metrics", ())
     }

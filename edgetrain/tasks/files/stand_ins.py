@@ -26,9 +26,9 @@ from edgetrain.text.python_sources import digest_of, read_sources
 
 #: The classes that a stand-in can have, by name.
 BASES: Final[Mapping[str, type]] = {kind.__name__: kind for kind in (Task, ShortTask, Detection)}
-#: The attributes that all tasks have, and the methods that a stand-in has.
+#: The attributes that all tasks have, and what a stand-in answers in its own way.
 ATTRIBUTES: Final = tuple(Task.__annotations__)
-METHODS: Final = ("models", "load")
+METHODS: Final = ("models", "model_name", "load")
 #: Attributes of the class that `known_task` has made or found: its file, and for a stand-in the function that executes the file.
 FILE: Final = "_known_from"
 EXECUTE: Final = "_execute"

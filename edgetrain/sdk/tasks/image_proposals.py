@@ -1,0 +1,115 @@
+"""Generate a task that classifies images: choose its network, and make sure that its pretrained weights are here."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from edgetrain.contracts import TaskOrigin
+from edgetrain.datasets.images.class_layout import layout_of
+from edgetrain.datasets.images.networks import (
+    EFFICIENTNET,
+    MOBILENET,
+    NETWORKS,
+    PRETRAINED_SIDE,
+    SMALL,
+    choose_network,
+    choose_pretrained_side,
+)
+from edgetrain.datasets.images.survey import USUAL_PIXELS, survey_images
+from edgetrain.datasets.proposals import OF_CLIENTS, pretrained_image_task_source, small_image_task_source
+from edgetrain.datasets.splits import Split
+from edgetrain.errors import BuildFailed, HubUnavailable, NodeMissing, PackageMissing, UsageError
+from edgetrain.tasks import efficientnet
+from edgetrain.tasks.builtin import objects
+from edgetrain.tasks.files.model_file import MODEL
+from edgetrain.text.classes import listed
+
+Say = Callable[[str], None]
+
+DESCRIPTIONS: Final = {
+    EFFICIENTNET: "a linear layer on EfficientNet-B0, pretrained on ImageNet",
+    MOBILENET: "a linear layer on the pretrained MobileNetV2 that comes with Edgetrain",
+    SMALL: "a small network that learns from nothing",
+}
+
+
+def propose_from_folder(
+    folder: Path, clients: int | None, classes: tuple[str, ...], model: str | None, say: Say
+) -> tuple[str, list[str]]:
+    """Return the source of a task for images in folders of classes, and the reasons for its settings.
+
+    With `classes`, nothing in it comes from the images. `model` is the user's choice of a network, and `say` gets a line before a download.
+
+    Raises:
+        UsageError: there is no such network, or the weights of the chosen one are not available.
+        DataFileInvalid: the folder has another layout, or an image cannot be read.
+    """
+    _check_network(model)
+    layout = layout_of(folder, clients)
+    survey = survey_images(image.path for image in layout.pictures)
+    suitable, why = choose_network(survey)
+    if classes:
+        source, reasons = propose_from_classes(classes, model, say)
+        advice = [f"--model {SMALL} may suit them better, because {why}."] if suitable == SMALL and not model else []
+        return source, [*reasons, *advice]
+    labels, owners = (sorted({getattr(image, part) for image in layout.pictures}) for part in ("label", "client"))
+    folders = f"clients ({listed(owners)}), and their subfolders are classes" if layout.has_owners else "classes"
+    network, reasons = _settle_network(model, suitable, why, say)
+    largest = max(Counter(one.client for one in layout.pictures if one.split is not Split.TEST).values(), default=0)
+    side = choose_pretrained_side(largest)
+    if network != SMALL and side != PRETRAINED_SIDE:
+        reasons.append(f"Images are scaled to only {side} pixels, so that a client's {largest:,} fit into its memory.")
+    source = _write_source(labels, OF_CLIENTS, survey.measure_pixel_range(), network, side)
+    return source, [f"The folders are {folders} ({listed(labels)}).", *reasons]
+
+
+def propose_from_classes(classes: tuple[str, ...], model: str | None, say: Say) -> tuple[str, list[str]]:
+    """Do the same as `propose_from_folder` without any image, so that private runs, sites and devices can use the task."""
+    _check_network(model)
+    if len(classes) <= 1:
+        raise UsageError("a task for images needs at least two classes, as in --classes good,damaged")
+    network, reasons = _settle_network(model, EFFICIENTNET, "a task with --classes takes nothing from the images", say)
+    source = _write_source(classes, TaskOrigin(kind="public"), USUAL_PIXELS, network, PRETRAINED_SIDE)
+    return source, [f"The classes are those of --classes ({listed(classes)}).", *reasons]
+
+
+def _write_source(
+    labels: Sequence[str], origin: TaskOrigin, pixels: tuple[float, float], network: str, side: int
+) -> str:
+    if network == SMALL:
+        return small_image_task_source(labels, origin, pixels)
+    return pretrained_image_task_source(labels, origin, pixels, network, side)
+
+
+def _check_network(model: str | None) -> None:
+    if model not in (None, MODEL, *NETWORKS):
+        raise UsageError(f"--model is {model!r}: expected one of {', '.join(NETWORKS)} for a new task from images")
+
+
+def _settle_network(model: str | None, suitable: str, why: str, say: Say) -> tuple[str, list[str]]:
+    """Return the user's network, or else the suitable one if it is available, or else the next best; and sentences that say why."""
+    if model in NETWORKS:
+        _fetch_weights(model, say)
+        return model, [f"The model is {model}, {DESCRIPTIONS[model]}, as --model says."]
+    others = " or ".join(name for name in NETWORKS if name != suitable)
+    try:
+        _fetch_weights(suitable, say)
+    except HubUnavailable as error:
+        network, reasons = MOBILENET, [f"{error}. Then delete the task's file, and repeat the command."]
+        try:
+            _fetch_weights(MOBILENET, say)
+        except (PackageMissing, NodeMissing, BuildFailed) as missing:
+            network, reasons = SMALL, [*reasons, f"{MOBILENET} is not available either: {missing}."]
+        return network, [*reasons, f"For now the model is {network}, {DESCRIPTIONS[network]}. It is less accurate."]
+    return suitable, [
+        f"The model is {suitable}, {DESCRIPTIONS[suitable]}, because {why} (use --model {others} to change it)."
+    ]
+
+
+def _fetch_weights(network: str, say: Say) -> None:
+    """Download or check a network's pretrained weights, if it has any."""
+    if network == EFFICIENTNET:
+        efficientnet.WEIGHTS.read(say)
+    elif network == MOBILENET:
+        objects.pretrained_files()
