@@ -81,6 +81,8 @@ CLIENT_PICTURES_BYTES: Final = 600 * MIB
 MEASURED_PICTURES_BYTES: Final = 300 * MIB
 #: The fraction of training images that are set aside for validation, for a detector of photographs.
 VALIDATION_SHARE: Final = 0.1
+#: A task with this batch size means one step on all of a client's examples, and DP-SGD then draws all of them by default.
+WHOLE_BATCH: Final = 10_000
 #: The fewest epochs of a central training whose default follows from the number of examples.
 LEAST_EPOCHS: Final = 4
 

@@ -156,7 +156,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
     _check_clients(wanted, index)
     check_input(wanted)  # again, as the data may have fewer clients than the input expects, and the task more rounds
     declared = {row.name: row.declared for row in sites if row.declared is not None}
-    if (needs := needs_of(wanted, spec, declared)) is not None:
+    if (needs := needs_of(wanted, spec, declared, defaults)) is not None:
         wanted = needs.filled_into(wanted)
         _check_target(wanted, index, needs)
     check_trainer_settings(wanted, spec)

@@ -15,6 +15,7 @@ from edgetrain.contracts import (
     DeclaredTask,
     ExamplePrivacy,
     ExamplePrivacySettings,
+    RunDefaults,
     RunInput,
     SiteDeclaration,
     SiteNeeds,
@@ -35,10 +36,12 @@ RAISE: Final = (
 )
 
 
-def needs_of(wanted: RunInput, spec: TaskSpec, declared: Declared) -> SiteNeeds | None:
+def needs_of(
+    wanted: RunInput, spec: TaskSpec, declared: Declared, defaults: RunDefaults | None = None
+) -> SiteNeeds | None:
     """Return what a run gets and spends because of these declarations of its sites; None if that is nothing.
 
-    Nothing is chosen for a run that reaches its quorum as it is.
+    Nothing is chosen for a run that reaches its quorum as it is. `defaults` are the task's for this run.
 
     Raises:
         InvalidRunInput: the run cannot have what its sites require.
@@ -51,9 +54,10 @@ def needs_of(wanted: RunInput, spec: TaskSpec, declared: Declared) -> SiteNeeds 
     noiseless = list(budgets) if wanted.example_privacy is None and wanted.privacy is None else []
     needs = SiteNeeds()
     if (unmasked or noiseless) and not _has_quorum(wanted, {*unmasked, *noiseless}):
+        rate = (defaults and defaults.sampling_rate) or SAMPLING_RATE
         needs = SiteNeeds(
             masks_for=tuple(unmasked),
-            example_privacy=_default_privacy(wanted, spec, budgets, measuring) if noiseless else None,
+            example_privacy=_default_privacy(wanted, spec, budgets, measuring, rate) if noiseless else None,
         )
         wanted = needs.filled_into(wanted)
         _check_chosen(wanted, spec, unmasked, noiseless)
@@ -73,19 +77,21 @@ def _has_quorum(wanted: RunInput, refusing: Sequence[str] | set[str]) -> bool:
 
 
 def _default_privacy(
-    wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps]
+    wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps], rate: float
 ) -> ExamplePrivacySettings:
     """Return the settings for the site that has least left, of those that have anything left."""
-    steps = wanted.rounds * private_steps(merged_settings(wanted, spec.client), SAMPLING_RATE)
-    noises = {site: default_noise(budget, measuring[site], SAMPLING_RATE, steps) for site, budget in budgets.items()}
+    steps = wanted.rounds * private_steps(merged_settings(wanted, spec.client), rate)
+    noises = {site: default_noise(budget, measuring[site], rate, steps) for site, budget in budgets.items()}
     spent = [site for site, noise in noises.items() if noise is None]
     if len(spent) == len(budgets) or not _has_quorum(wanted, spent):
         causes = ((site, f"budget: {_spent(budgets[site])}, which leaves no room for this run") for site in spent)
         raise PrivacyBudgetSpent(f"sites: {by_cause(causes)}: leave out such sites; or {RAISE}")
-    step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=SAMPLING_RATE)
+    step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=rate)
     delta = min(DEFAULT_DELTA, *(budget.delta for budget in budgets.values()))
     epsilon = min(example_epsilon([(step, steps)], delta), MOST_EXAMPLE_EPSILON)
-    return ExamplePrivacySettings(epsilon=float(SHOWN.create_decimal_from_float(epsilon)), delta=delta)
+    return ExamplePrivacySettings(
+        epsilon=float(SHOWN.create_decimal_from_float(epsilon)), delta=delta, sampling_rate=rate
+    )
 
 
 def _check_chosen(wanted: RunInput, spec: TaskSpec, unmasked: Sequence[str], noiseless: Sequence[str]) -> None:

@@ -384,6 +384,9 @@ class RunInput(Contract):
         if defaults is not None and defaults.strategy is not None and "name" not in self.strategy.model_fields_set:
             own = self.strategy.model_dump(exclude_unset=True) | {"weighting": self.strategy.weighting}
             fitted["strategy"] = StrategySettings.model_validate({**own, "name": defaults.strategy})
+        private = self.example_privacy
+        if defaults and defaults.sampling_rate and private and "sampling_rate" not in private.model_fields_set:
+            fitted["example_privacy"] = private.model_copy(update={"sampling_rate": defaults.sampling_rate})
         return self.model_copy(update=fitted)
 
     def defaults_for(self, spec: TaskSpec, index: DataIndex) -> RunDefaults | None:
@@ -393,9 +396,13 @@ class RunInput(Contract):
         per_round = self.fitted_to(len(index.clients)).clients_per_round
         sizes = [client.num_examples for client in index.clients]
         # In a private run all clients count the same, and their sizes must not show in its settings.
-        return spec.run_defaults.for_cohorts(
+        defaults = spec.run_defaults.for_cohorts(
             sizes if sizes and self.privacy is None and not self.sites else [1], per_round
         )
+        # Derived here, because earlier devices and sites could not read a task.json with this field.
+        if defaults.sampling_rate is None and spec.client.batch_size >= limits.WHOLE_BATCH:
+            return defaults.model_copy(update={"sampling_rate": 1.0})
+        return defaults
 
     @property
     def default_deadline(self) -> int:

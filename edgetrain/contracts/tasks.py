@@ -10,7 +10,7 @@ from edgetrain.contracts.base import Contract, FileEntry, Identifier, Sha256, op
 from edgetrain.contracts.client_sides import AUXILIARY, ONLY, ClientHalf, GroupShape
 from edgetrain.contracts.metrics import METRICS, SHORT_METRICS, find_metric
 from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpacked
-from edgetrain.contracts.privacy.examples import ExamplePrivacy
+from edgetrain.contracts.privacy.examples import SMALLEST, ExamplePrivacy
 from edgetrain.contracts.privacy.uses import TaskOrigin
 from edgetrain.contracts.trainers import TrainerSpec
 
@@ -226,6 +226,7 @@ class RunDefaults(Contract):
     rounds: int = Field(ge=1, le=limits.MAX_ROUNDS)
     momentum: float | None = Field(default=None, ge=0, lt=1)
     strategy: Literal["fedadagrad", "fedadam", "fedyogi", "fedmuon"] | None = optional()
+    sampling_rate: float | None = optional("For runs with `example_privacy`.", ge=SMALLEST, le=1)
 
     @model_validator(mode="after")
     def _has_one_strategy(self) -> Self:

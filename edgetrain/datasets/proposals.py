@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
+from edgetrain import limits
 from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.images.networks import MOBILENET, SMALL, SMALL_SIDE
 from edgetrain.datasets.images.survey import USUAL_PIXELS
-from edgetrain.datasets.sources import MOST_EXAMPLES
 from edgetrain.datasets.tabular.survey import TableSurvey
 from edgetrain.tables.columns import Category, Column, Columns
 
@@ -171,7 +171,7 @@ program_batch = 4  # the backbone is fastest on few images at once
 # In each round a client takes one step on all its images, so it does not matter which client has which classes.
 run_defaults = RunDefaults(rounds=100, strategy="fedadam")
 client = ClientSettings(
-    epochs=1, batch_size={MOST_EXAMPLES:_}, optimizer="sgd", learning_rate=0.4, schedule=Schedule(name="cosine", final=0)
+    epochs=1, batch_size={limits.WHOLE_BATCH:_}, optimizer="sgd", learning_rate=0.4, schedule=Schedule(name="cosine", final=0)
 )
 
 

@@ -17,11 +17,15 @@ from edgetrain.text.folders import files_below
 from edgetrain.text.remarks import Remarks
 
 LAYOUT: Final = "CLIENT/CLASS/picture.jpg"
-#: Clients of a data set that has splits, and no owners.
+#: Clients of a data set that has no owners.
 CLIENTS: Final = 10
 #: A split's folder is the first of a path, or the second, below a client's.
 SPLIT_DEPTH: Final = 2
 SPLIT_OR_NOT: Final = "expected only splits next to a split; move the other folders, or rename what is not a split"
+HEIC_ENDINGS: Final = (".heic", ".heif")
+HEIC: Final = (
+    "Skipped HEIC images, which cannot be read; export them from the phone as JPEG, or convert them with heif-convert"
+)
 
 #: The names of the folders above an image.
 Place = tuple[str, ...]
@@ -58,6 +62,8 @@ def layout_of(folder: Path, clients: int | None, owner: str | None = None) -> La
     remarks = Remarks()
     found = _found(folder, remarks)
     has_splits = any(split is not None for _, split, _ in found)
+    if clients is None and not has_splits and all(len(names) <= 1 for _, _, names in found):
+        clients = _count_default_clients(found)
     has_owners = owner is None and (not _are_classes(found) or (clients is None and not has_splits))
     owners = {names[0] for _, _, names in found if len(names) > 1} if has_owners else set()
     if unclear := sorted(filter(is_held_out, owners)):
@@ -72,6 +78,8 @@ def layout_of(folder: Path, clients: int | None, owner: str | None = None) -> La
         boxes := other_format(folder)
     ):  # train/images/ looks like a class
         raise DataFileInvalid(boxes)
+    if not pictures and (skipped := [note for note in remarks.sentences() if note.startswith(HEIC)]):
+        raise DataFileInvalid(f"{folder}: no images are left. {skipped[0]}")
     if not pictures and owner is not None:
         raise DataFileInvalid(
             f"{folder}: no images in CLASS/picture.jpg: expected one folder per class, or for a detector the boxes, such as NAME.txt "
@@ -79,8 +87,7 @@ def layout_of(folder: Path, clients: int | None, owner: str | None = None) -> La
         )
     if not pictures:
         raise DataFileInvalid(
-            f"{folder}: no images in {LAYOUT}: expected one folder per client, with one subfolder per class, or --clients N if the "
-            "folders are classes"
+            f"{folder}: no images in {LAYOUT}: expected one folder per class, or one folder per client with one subfolder per class"
         )
     pictures = _in_two_splits(pictures, folder, remarks) if has_splits else pictures
     if owner is not None:
@@ -100,6 +107,10 @@ def clients_for_classes(folder: Path) -> int | None:
     found = _found(folder, Remarks())
     if not _are_classes(found) or any(split is not None for _, split, _ in found):
         return None
+    return _count_default_clients(found)
+
+
+def _count_default_clients(found: Sequence[Found]) -> int:
     return max(1, min(CLIENTS, len(found) // 2))
 
 
@@ -110,7 +121,10 @@ def _found(folder: Path, remarks: Remarks) -> list[Found]:
         if path.suffix.lower() in own_formats():
             places[path] = path.relative_to(folder).parts[:-1]
         else:
-            remarks.add("Skipped files that are not images", path.relative_to(folder).as_posix())
+            remarks.add(
+                HEIC if path.suffix.lower() in HEIC_ENDINGS else "Skipped files that are not images",
+                path.relative_to(folder).as_posix(),
+            )
     splits = _splits(folder, {*places.values()}, remarks)
     found: list[Found] = []
     for path, names in places.items():

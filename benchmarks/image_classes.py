@@ -1,0 +1,152 @@
+"""Measure generated tasks on photographs in folders of classes: `python -m benchmarks.image_classes FOLDER...`.
+
+Each FOLDER has `train/CLASS/` and `test/CLASS/`. All runs are `edgetrain simulate` with its defaults, and the first one begins with an
+empty cache. The references are scikit-learn's linear models on the same features of all training images together, with the strength of
+their penalty chosen by cross-validation.
+"""
+
+import argparse
+import json
+import os
+import resource
+import subprocess
+import sys
+import tempfile
+import time
+from collections import defaultdict
+from pathlib import Path
+from statistics import median
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+from sklearn.linear_model import LogisticRegression, RidgeClassifier
+from sklearn.model_selection import GridSearchCV
+
+from benchmarks.tables import add_write_option, markdown, show
+from edgetrain import backbones, keys
+from edgetrain.datasets.images.class_layout import layout_of
+from edgetrain.datasets.images.networks import PRETRAINED_SIDE
+from edgetrain.datasets.splits import Split
+from edgetrain.detection.examples import example_of
+from edgetrain.runtime.frozen_model import FrozenModel
+from edgetrain.tasks.silence import quiet
+
+CLIENTS: Final = 5
+MANY_CLIENTS: Final = 20
+SHAPE: Final = (PRETRAINED_SIDE, PRETRAINED_SIDE, 3)
+TIMED_CALLS: Final = 30
+
+
+def simulate(scratch: Path, task: str, images: Path, *options: str) -> tuple[str, str]:
+    """Run a simulation in `scratch`, and return its accuracy and the processor time of all its processes."""
+    command = [sys.executable, "-m", "edgetrain.cli", "simulate", "--task", task, "--images", str(images), "--json"]
+    environment = {
+        "HF_HOME": str(Path.home() / ".cache" / "huggingface"),
+        **os.environ,
+        "XDG_CACHE_HOME": str(scratch / "cache"),
+    }
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    done = subprocess.run(
+        [*command, *options], cwd=scratch, env=environment, capture_output=True, text=True, check=False
+    )
+    if done.returncode:
+        raise SystemExit(done.stderr)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    accuracy = json.loads(done.stdout)["rounds"][-1]["metrics"]["accuracy"]
+    return f"{accuracy:.1%}", f"{after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime:.0f} s"
+
+
+def divide_by_class(folder: Path, clients: int, target: Path) -> Path:
+    """Link a folder's images into `target`, so that each client has as few classes as possible, and return it."""
+    by_class = defaultdict[str, list[Path]](list)
+    for number, image in enumerate(layout_of(folder, 1).pictures):
+        link = target / "test" / "common" / image.label / f"{number}{image.path.suffix}"
+        if image.split is Split.TEST:
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(image.path)
+        else:
+            by_class[image.label].append(image.path)
+    shards = -(-clients // len(by_class))
+    for place, (label, paths) in enumerate(sorted(by_class.items())):
+        for number, path in enumerate(paths):
+            client = (place * shards + number % shards) % clients
+            link = target / "train" / f"client-{client}" / label / f"{number}{path.suffix}"
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(path)
+    return target
+
+
+def fit_references(folder: Path) -> dict[str, str]:
+    """Return the test accuracy of scikit-learn's linear models."""
+    with quiet():
+        backbone = backbones.efficientnet()
+    images = layout_of(folder, 1).pictures
+    features: list[npt.NDArray[Any]] = []
+    for begin in range(0, len(images), 8):
+        batch = np.stack([example_of(image.path, SHAPE)[0] for image in images[begin : begin + 8]])
+        features.append(backbone.predict_on_batch(batch.astype(np.float32)))
+    x, y = np.concatenate(features), np.array([image.label for image in images])
+    tested = np.array([image.split is Split.TEST for image in images])
+    searches = {
+        "central `LogisticRegression`": GridSearchCV(LogisticRegression(max_iter=1000), {"C": [0.1, 1, 10]}),
+        "central `RidgeClassifier`": GridSearchCV(RidgeClassifier(), {"alpha": [2, 6, 20, 60]}),
+    }
+    return {
+        name: f"{one.fit(x[~tested], y[~tested]).score(x[tested], y[tested]):.1%}" for name, one in searches.items()
+    }
+
+
+def time_model(file: Path) -> str:
+    """Return the size of a `model.tflite`, and the median time of a call in one thread."""
+    with quiet():
+        model = FrozenModel(file.read_bytes())
+    image, seconds = np.zeros(SHAPE, np.float32), []
+    for _ in range(TIMED_CALLS):
+        began = time.perf_counter()
+        model.run(image, model.output(None))
+        seconds.append(time.perf_counter() - began)
+    return f"{file.stat().st_size / 1e6:.1f} MB, {1000 * median(seconds):.0f} ms"
+
+
+def measure(folder: Path, scratch: Path) -> dict[str, str]:
+    """Return the cells of a folder's column."""
+    even = ("--clients", str(CLIENTS))
+    public = ("--classes", ",".join(sorted({image.label for image in layout_of(folder, 1).pictures})))
+    accuracy, first = simulate(scratch, "photos", folder, *even)
+    _, second = simulate(scratch, "photos", folder, *even, "--out", "out")
+    unequal, many = (divide_by_class(folder, count, scratch / f"by-class-{count}") for count in (CLIENTS, MANY_CLIENTS))
+    runs = {
+        "5 clients with one or two classes": ("photos", unequal),
+        "20 such clients, 10 in a round": ("photos", many),
+        "secure aggregation": ("photos", folder, *even, "--secure-aggregation"),
+        "epsilon 8 for each image": ("private", folder, *even, *public, "--example-epsilon", "8"),
+        "the same with all images at one client": ("private", folder, "--clients", "1", "--example-epsilon", "8"),
+        "`--model mobilenet`": ("included", folder, *even, "--model", "mobilenet"),
+        "`--model small`": ("small", folder, *even, "--model", "small"),
+    }
+    return {
+        "**5 equal clients**": f"**{accuracy}**",
+        **{name: simulate(scratch, task, images, *options)[0] for name, (task, images, *options) in runs.items()},
+        **fit_references(folder),
+        "processor time, first and second run": f"{first}, {second}",
+        "the model, and one image on one core": time_model(next((scratch / "out").rglob(keys.MODEL_FILE))),
+    }
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser("python -m benchmarks.image_classes", description=__doc__)
+    parser.add_argument("folders", type=Path, nargs="+", metavar="FOLDER", help="Images in train/CLASS and test/CLASS.")
+    add_write_option(parser, "docs/tutorials/fine_tuning.md")
+    options = parser.parse_args()
+    columns = {}
+    for folder in options.folders:
+        print(f"measuring {folder.name}", file=sys.stderr)
+        with tempfile.TemporaryDirectory() as scratch:
+            columns[folder.name] = measure(folder.resolve(), Path(scratch))
+    rows = [[name, *(cells[name] for cells in columns.values())] for name in next(iter(columns.values()))]
+    show(markdown(["", *columns], rows).replace("%", " %"), "image classes", options.write)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,34 @@
+"""Write what timm's own EfficientNet-B0 computes for the photograph of a cat: `python -m tools.golden_efficientnet`.
+
+It needs `pip install torch timm`, which Edgetrain does not. `tests/integration/tasks/test_efficientnet.py` compares our network with it.
+"""
+
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+import timm
+import torch
+from safetensors.numpy import save_file
+
+from edgetrain.detection.examples import example_of
+from edgetrain.tasks.builtin.objects import golden_picture
+from edgetrain.tasks.efficientnet import FIRST_POOLED_STAGE, WEIGHTS
+
+FILE: Final = Path(__file__).parents[1] / "tests" / "integration" / "tasks" / "efficientnet_by_timm.safetensors"
+
+
+def main() -> None:
+    network = timm.create_model(f"hf_hub:{WEIGHTS.repository}@{WEIGHTS.revision}", pretrained=True).eval()
+    averages: list[Any] = []
+    for layer in (*(stage[-1].bn2 for stage in network.blocks[FIRST_POOLED_STAGE:]), network.bn2):
+        layer.register_forward_hook(lambda _layer, _inputs, output: averages.append(output.mean((0, 2, 3)).numpy()))
+    mean, deviation = (np.array(network.pretrained_cfg[key], np.float32) for key in ("mean", "std"))
+    image = (example_of(golden_picture(), (224, 224, 3))[0].astype(np.float32) / 255 - mean) / deviation
+    with torch.no_grad():
+        network(torch.from_numpy(image).permute(2, 0, 1)[None])
+    save_file({f"pooled{number}": values for number, values in enumerate(averages)}, FILE)
+
+
+if __name__ == "__main__":
+    main()
