@@ -16,7 +16,7 @@ HEADING: Final = re.compile(r"^```.*?^```$|^(?P<level>#+) (?P<title>[^\n]+)$", r
 NEED_HARDWARE: Final = ("raspberry_pi",)
 #: The pages with several tutorials: the folder of each, and its heading. Other pages have one folder with their name.
 SECTIONS: Final = {
-    "fine_tuning": {"fine_tuning": "Train a layer behind a frozen network", "lora": "Adapt a network with LoRA"},
+    "fine_tuning": {"fine_tuning": "Classify photographs", "lora": "Adapt a network with LoRA"},
     "photographs": {"the_loop": "Learn from a device's mistakes"},
     "your_own_strategy": {"your_own_strategy": "A rule for the server", "scaffold": "SCAFFOLD: a client side"},
 }

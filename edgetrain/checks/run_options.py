@@ -234,7 +234,7 @@ class OtherRunOptions(TypedDict, total=False):
         Option(
             EXAMPLE_PRIVACY,
             "Probability that an example is in a step's batch; instead of --batch-size.",
-            "0.1",
+            "0.1, or the task's",
             field="example_privacy.sampling_rate",
         ),
     ]

@@ -33,7 +33,8 @@ def import_(
     model: Annotated[
         str | None,
         typer.Option(
-            help="The task's model to train (default: the current one, or the first; for detection, the one that suits the images).",
+            help="The task's model to train (default: the current one, or the first; for detection, the one that suits the images). "
+            "For a new task from --images: efficientnet, mobilenet or small.",
             show_default=False,
         ),
     ] = None,

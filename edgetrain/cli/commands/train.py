@@ -38,8 +38,8 @@ def train(
     model: Annotated[
         str | None,
         typer.Option(
-            help="The task's model to train.",
-            show_default="the first, or for a detector the one that suits its images",
+            help="The task's model to train. For a new task from --images: efficientnet, mobilenet or small.",
+            show_default="the first, or the one that suits the images",
             rich_help_panel=HOW,
         ),
     ] = None,

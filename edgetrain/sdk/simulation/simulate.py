@@ -93,7 +93,8 @@ def simulate(
         class_weight: The weights of a Keras model's classes in the loss, by name or number, or `balanced`.
         label_column: A table's column with the labels; for a DataFrame also several. Default: `label`.
         client_column: A table's column with the client of each row.
-        model: One of the task's models. Default: the first; for `detection`, the one that suits the images.
+        model: One of the task's models. Default: the first; for `detection`, the one that suits the images. For a new task
+            from images: `efficientnet`, `mobilenet` or `small`.
         seed: The seed of the division, the test set, the clients' selection and the order of their examples.
         strategy: A strategy's name, a file with your own, or the field `strategy` of a run's input. Default: usually `fedavg`.
         folder: A new or empty folder for all records, updates and models, `history.csv` and `report.html`, and a trainer's
