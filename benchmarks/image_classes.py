@@ -116,7 +116,7 @@ def measure(folder: Path, scratch: Path) -> dict[str, str]:
     accuracy, first = simulate(scratch, "photos", folder, *even)
     _, second = simulate(scratch, "photos", folder, *even, "--out", "out")
     unequal, many = (divide_by_class(folder, count, scratch / f"by-class-{count}") for count in (CLIENTS, MANY_CLIENTS))
-    runs = {
+    runs: dict[str, tuple[str, Path, *tuple[str, ...]]] = {
         "5 clients with one or two classes": ("photos", unequal),
         "20 such clients, 10 in a round": ("photos", many),
         "secure aggregation": ("photos", folder, *even, "--secure-aggregation"),
@@ -127,7 +127,7 @@ def measure(folder: Path, scratch: Path) -> dict[str, str]:
     }
     return {
         "**5 equal clients**": f"**{accuracy}**",
-        **{name: simulate(scratch, task, images, *options)[0] for name, (task, images, *options) in runs.items()},
+        **{name: simulate(scratch, *arguments)[0] for name, arguments in runs.items()},
         **fit_references(folder),
         "processor time, first and second run": f"{first}, {second}",
         "the model, and one image on one core": time_model(next((scratch / "out").rglob(keys.MODEL_FILE))),

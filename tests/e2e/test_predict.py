@@ -3,6 +3,7 @@
 import hashlib
 import json
 import re
+from contextlib import contextmanager
 from pathlib import Path
 
 import numpy as np
@@ -10,8 +11,10 @@ import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
+import edgetrain
 from edgetrain import keys, limits
 from edgetrain.contracts import FileEntry, Manifest, ServedPointer
+from edgetrain.errors import HubUnavailable
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_file, read_instances
 from edgetrain.tasks.builtin import objects
@@ -30,11 +33,18 @@ ROW = {"Heat": "81,5 °C", "Line": "<i>C</i>", "Age": "", "Serviced": "01.02.202
 @pytest.fixture(scope="module")
 def served(site):
     """Serve the golden versions, and `unsound`, whose self-test expects another answer."""
-    models = site.api.cloud.federation.models
     tasks = {folder.name: {file.name: file.read_bytes() for file in folder.iterdir()} for folder in VERSIONS.iterdir()}
     test = json.loads(tasks["prices"][keys.SELF_TEST_FILE])
     wrong = json.dumps({**test, "answer": [-number for number in test["answer"]]}).encode()
     tasks["unsound"] = {**tasks["prices"], keys.SELF_TEST_FILE: wrong}
+    with serving(site, tasks):
+        yield
+
+
+@contextmanager
+def serving(site, tasks):
+    """Serve each task's files as its version 1."""
+    models = site.api.cloud.federation.models
     for task, bodies in tasks.items():
         files = []
         for name, body in bodies.items():
@@ -147,6 +157,34 @@ def test_arrays_and_pictures(phone, pictures, tmp_path, where):
         np.testing.assert_allclose(page.numbers(3), python(task, file), atol=tolerance)
     look_at(page, "picture")
     assert len(phone.sent) == (4 if where == "the service" else 0)
+
+
+@pytest.mark.slow
+def test_a_generated_classifier_on_a_pretrained_network(site, phone, pictures, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("chelsea", "coffee"):
+        (folder := tmp_path / "images" / name).mkdir(parents=True)
+        for turn in range(4):
+            Image.open(pictures[name]).rotate(5 * turn).save(folder / f"{turn}.jpg")
+    try:
+        edgetrain.simulate("things", data="images", clients=1, rounds=2, model="efficientnet", folder="out")
+    except HubUnavailable as error:
+        pytest.skip(str(error))
+    version = next(tmp_path.glob(f"out/**/{keys.MANIFEST_FILE}")).parent
+    Image.open(pictures["chelsea"]).save(cat := tmp_path / "cat.png")
+    wanted = Predictor(version).predict([cat]).values
+    assert 0.6 < wanted[0, 0] < 0.99
+    with serving(
+        site,
+        {"things": {file.name: file.read_bytes() for file in version.iterdir() if file.name != keys.MANIFEST_FILE}},
+    ):
+        for where in PLACES:
+            page = phone("things")
+            page.run_on(where)
+            page.choose(cat)
+            page.answered(f"on {where}")
+            np.testing.assert_allclose(page.numbers(2), wanted, atol=1e-3)
+        look_at(page, "classifier")
 
 
 def test_a_detector_and_the_camera(phone, pictures, tmp_path):

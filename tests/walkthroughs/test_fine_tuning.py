@@ -1,5 +1,6 @@
 """Execute the tutorial's own blocks, in order, in an empty folder and an environment in which packages can be installed."""
 
+import json
 import re
 import site
 import venv
@@ -7,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.helpers.walkthroughs.page_reader import Reader
+from edgetrain.deployment import process
+from tests.helpers.walkthroughs.page_reader import PATIENCE_SECONDS, Reader
 
-SECTION = "Train a layer behind a frozen network"
+SECTION = "Classify photographs"
 
 
 @pytest.fixture(scope="module")
@@ -29,15 +31,29 @@ def accuracies(printed: str) -> list[float]:
     return [float(number) for number in re.findall(r"^round .* accuracy ([\d.]+) %", printed, re.M)]
 
 
+@pytest.mark.timeout(3 * PATIENCE_SECONDS)
 def test_a_reader_fine_tunes_pretrained_models(python: str, tmp_path: Path) -> None:
-    reader = Reader.of("fine_tuning.md", tmp_path, tmp_path / "no-cloud", python, section=SECTION)
-    printed = reader.follow()
-    shown = reader.text
+    reader = Reader.of("fine_tuning.md", tmp_path, tmp_path / "cloud", python, section=SECTION)
+    reader.environment["EDGETRAIN_DEVICE_DIR"] = str(tmp_path / "device")
+    fewer = {"edgetrain up ": "edgetrain up --port 0 --no-web ", "--promote": "--promote --rounds 20"}
+    try:
+        printed = reader.follow(instead=fewer, left_out=("edgetrain down ",))
+        central = reader.run("edgetrain train --task materials")
+    finally:
+        process.stop(tmp_path / "cloud")
+    shown, generated = reader.text, printed["edgetrain simulate --task materials --images pictures"]
+    for line in ("because the images have 8 bits and 96 pixels", "backbones.efficientnet(224),"):
+        assert line in generated
+        assert line in shown
+    (of_device,) = (text for command, text in printed.items() if command.startswith("edgetrain device run"))
+    assert [json.loads(line)["label"] for line in of_device.splitlines() if line.startswith("{")] == ["grass"] * 4
+    assert float(re.findall(r"test_accuracy=([\d.]+)", central)[-1]) > 0.95
     (result,) = [text for command, text in printed.items() if command == "edgetrain tasks show surfaces.py"]
     for line in ("5,130 parameters (20.5 kB)", "11,186,112 parameters of frozen layers"):
         assert line in result
         assert line in shown
-    surfaces, greek = [accuracies(text) for command, text in printed.items() if "simulate" in command]
-    assert (len(surfaces), len(greek)) == (5, 3)
+    materials, surfaces, greek = [accuracies(text) for command, text in printed.items() if "simulate" in command]
+    assert (len(materials), len(surfaces), len(greek)) == (100, 5, 3)
+    assert materials[-1] >= 98, materials
     assert surfaces[-1] >= 90, surfaces
     assert greek[-1] >= 90, greek

@@ -28,6 +28,8 @@ from edgetrain.text.classes import Classes
 from edgetrain.text.option_words import option
 from edgetrain.text.remarks import Remarks
 
+#: An image's pixels, and whether they have more than 8 bits.
+Example = tuple[npt.NDArray[Any], bool]
 #: The bytes of a PNG that show its depth.
 HEADER: Final = 25
 DEEP: Final = (
@@ -106,7 +108,7 @@ class ClassFolders(ClientSource):
                     raise DataFileInvalid(f"{picture.path.parent}: {classes.refusal(picture.label)}")
             x = np.empty((len(pictures), *self._task.x.shape), np.uint8 if self._fits_bytes else np.float32)
             for row, picture in zip(x, pictures, strict=True):
-                row[...] = self._read(picture.path, seen)
+                self._read_into(row, picture.path, seen)
             self.notes = [*self._left_out, *seen.sentences()]
             y = np.array([classes.number_of(picture.label) for picture in pictures], np.int32)
             if not self._fits_bytes:
@@ -118,12 +120,17 @@ class ClassFolders(ClientSource):
                 if (chosen := held_out == part).any():
                     yield ClientPart(client, part, x if chosen.all() else x[chosen], y[chosen])
 
-    def _read(self, path: Path, seen: Remarks) -> npt.NDArray[Any]:
+    def _read_into(self, row: npt.NDArray[Any], path: Path, seen: Remarks) -> None:
+        """Write an image into its row of the examples. That row is what `decoded` keeps, so that no image is in memory twice."""
+
+        def place(example: Example) -> Example:
+            row[...] = example[0]
+            return row, example[1]
+
         shape = self._task.x.shape
         decode = partial(example_of, path, shape)
         with naming_the_image(path):
-            example, has_levels = decode() if self._decoded is None else self._decoded.get(path, shape, decode)
+            _, has_levels = place(decode()) if self._decoded is None else self._decoded.get(path, shape, decode, place)
         with path.open("rb") as file:
             if has_levels or is_deep(file.read(HEADER)):
                 seen.add(DEEP if has_levels else UPPER_BITS, path.name)
-        return example

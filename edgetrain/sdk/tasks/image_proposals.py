@@ -19,7 +19,7 @@ from edgetrain.datasets.images.networks import (
 from edgetrain.datasets.images.survey import USUAL_PIXELS, survey_images
 from edgetrain.datasets.proposals import OF_CLIENTS, pretrained_image_task_source, small_image_task_source
 from edgetrain.datasets.splits import Split
-from edgetrain.errors import BuildFailed, HubUnavailable, NodeMissing, PackageMissing, UsageError
+from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeMissing, PackageMissing, UsageError
 from edgetrain.tasks import efficientnet
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.files.model_file import MODEL
@@ -54,6 +54,10 @@ def propose_from_folder(
         advice = [f"--model {SMALL} may suit them better, because {why}."] if suitable == SMALL and not model else []
         return source, [*reasons, *advice]
     labels, owners = (sorted({getattr(image, part) for image in layout.pictures}) for part in ("label", "client"))
+    if len(labels) == 1:
+        raise DataFileInvalid(
+            f"{folder} has only the class {labels[0]}: expected a folder for each of at least two classes"
+        )
     folders = f"clients ({listed(owners)}), and their subfolders are classes" if layout.has_owners else "classes"
     network, reasons = _settle_network(model, suitable, why, say)
     largest = max(Counter(one.client for one in layout.pictures if one.split is not Split.TEST).values(), default=0)

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 import numpy as np
 import pytest
+from PIL import Image
 
 from edgetrain import keys
 from edgetrain.cli import console
@@ -17,6 +18,7 @@ from edgetrain.device import starting
 from edgetrain.device.keeping import KeepOptions
 from edgetrain.device.terms import terms_of_options
 from edgetrain.errors import DataFileInvalid
+from edgetrain.prediction.made_up_inputs import self_test_of
 from edgetrain.sdk.fleet import documents as device_documents
 from edgetrain.sdk.models.documents import ModelVersion
 from edgetrain.support.cores import usable_cores
@@ -24,7 +26,7 @@ from edgetrain.support.p256 import public_pem
 from tests.helpers.cli.devices import cloud
 from tests.helpers.fakes.devices import API, Deployment
 from tests.helpers.fakes.pictures import jpeg
-from tests.helpers.fakes.predictors import use_matrices
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_version
 from tests.helpers.fakes.programs import ToyProgram
 from tests.helpers.fakes.rounds import refusal
 
@@ -84,6 +86,24 @@ def test_doubtful_pictures_are_kept_and_only_sent_on_request(edgetrain_, cloud, 
     use_matrices(monkeypatch)
     cloud.rollouts.roll_out(cloud.publish(1, "rows", "pumps"), 100)
     assert "but task pumps is not one: leave out --keep" in edgetrain_(*words, "--task", "pumps").sentence
+
+
+def test_a_classifiers_doubtful_images_are_kept_under_its_answer(edgetrain_, cloud, tmp_path, monkeypatch):
+    use_matrices(monkeypatch)
+    spec = spec_for((1, 1, 3), ("red", "green"))
+    version = write_version(tmp_path / "version", spec, [[0.02, 0], [0, 0.02], [0, 0]])
+    files = {file.name: file.read_bytes() for file in version.iterdir()}
+    files[keys.SELF_TEST_FILE] = self_test_of(files[keys.MODEL_FILE], spec)
+    cloud.rollouts.roll_out(cloud.versions.publish("pumps", 1, files), 100)
+    edgetrain_("device", "enrol", "--api", API, "--code", cloud.code())
+    (tmp_path / "in").mkdir()
+    for name, colour in (("clear", (200, 0, 0)), ("doubtful", (100, 120, 0))):
+        Image.new("RGB", (20, 20), colour).save(tmp_path / "in" / f"{name}.png")
+    words = ("device", "run", "--once", "--task", "pumps", "--input", str(tmp_path / "in"))
+    assert edgetrain_(*words, "--keep", str(tmp_path / "kept")).code == 0
+    (kept,) = tmp_path.glob("kept/*/*.jpg")
+    assert (kept.parent.name, Image.open(kept).getpixel((0, 0))[1]) == ("green", pytest.approx(120, abs=3))
+    assert "POST /device/feedback" not in cloud.asked
 
 
 def test_the_folder_of_keep_is_never_among_the_training_data(edgetrain_, cloud, tmp_path):

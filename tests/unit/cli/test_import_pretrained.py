@@ -2,10 +2,8 @@
 
 import hashlib
 import json
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import replace
 
-import huggingface_hub
 import pytest
 from safetensors.numpy import save
 
@@ -13,12 +11,12 @@ import edgetrain.sdk.cloud.federation
 from edgetrain import keys
 from edgetrain.contracts import DetectorInput, DetectorSpec, ServedPointer
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.models import detr_weights as weights
 from edgetrain.sdk.models import pretrained
 from edgetrain.stores.base import find_record
 from edgetrain.tasks.detr import description as detr
 from edgetrain.tasks.detr.conversion import convert
 from tests.helpers.fakes.detr import tiny_weights
+from tests.helpers.fakes.hub import Hub
 from tests.helpers.fakes.sagemaker import ENDPOINT, Bucket, SageMaker
 
 COMMAND = ("models", "import-pretrained", "--model", "detr-resnet-50")
@@ -27,30 +25,10 @@ INPUT, CATEGORIES = DetectorInput(height=64, width=64, scale=1 / 255, offset=0),
 MODEL = convert(tiny_weights(), INPUT, CATEGORIES)
 
 
-@dataclass
-class Hub:
-    """The hub's client. `file` is in its cache after a download."""
-
-    file: Path
-    body: bytes | None = WEIGHTS
-
-    def cached(self, repository, name, *, revision):
-        return str(self.file) if self.file.exists() else None
-
-    def download(self, repository, name, *, revision):
-        assert (repository, name, revision) == ("facebook/detr-resnet-50", "model.safetensors", detr.REVISION)
-        if self.body is None:
-            raise OSError("the file is not in the cache") from ConnectionError("no route")
-        self.file.write_bytes(self.body)
-        return str(self.file)
-
-
 @pytest.fixture(autouse=True)
 def hub(monkeypatch, tmp_path):
-    fake = Hub(tmp_path / "blob")
-    monkeypatch.setattr(huggingface_hub, "hf_hub_download", fake.download)
-    monkeypatch.setattr(huggingface_hub, "try_to_load_from_cache", fake.cached)
-    monkeypatch.setattr(weights, "WEIGHTS_SHA256", hashlib.sha256(WEIGHTS).hexdigest())
+    fake = Hub(tmp_path / "blob", WEIGHTS).install(monkeypatch)
+    monkeypatch.setattr(detr, "WEIGHTS", replace(detr.WEIGHTS, sha256=hashlib.sha256(WEIGHTS).hexdigest()))
     monkeypatch.setattr(detr, "MODEL_SHA256", hashlib.sha256(MODEL).hexdigest())
     monkeypatch.setattr(detr, "INPUT", INPUT)
     monkeypatch.setattr(detr, "CATEGORIES", CATEGORIES)
@@ -87,8 +65,9 @@ def stored(federation, name: str) -> bytes:
     return federation.models.get(keys.model_file("objects", 2, name))
 
 
-def test_it_is_downloaded_converted_registered_and_promoted(edgetrain_, served, cache):
+def test_it_is_downloaded_converted_registered_and_promoted(edgetrain_, served, cache, hub):
     outcome = edgetrain_(*COMMAND)
+    assert hub.asked == [("facebook/detr-resnet-50", "model.safetensors", detr.WEIGHTS.revision)]
     assert outcome.stdout.splitlines() == [
         "objects version 2 (huggingface:facebook/detr-resnet-50, Apache-2.0) is registered",
         f"objects version 2 is live on endpoint {ENDPOINT}",

@@ -171,6 +171,21 @@ def test_folders_of_pictures_get_a_task(edgetrain_, federation, tmp_path, monkey
     assert 'labels = ("birch", "oak")' in Path("trees.py").read_text()
 
 
+def test_a_task_for_images_needs_only_its_classes(edgetrain_, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    new = ("tasks", "new", "bins", "--classes", "glass,metal")
+    for words, refusal in (
+        ((), "one for images needs --images"),
+        (("--model", "small"), "expected --images, too"),
+        (("--images", "--bounds", "a=0:1"), "expected only --classes and --model"),
+        (("--images", "--model", "vgg"), "expected one of efficientnet, mobilenet, small"),
+    ):
+        assert refusal in edgetrain_(*new, *words).sentence
+    assert "federate --task bins.py --devices" in edgetrain_(*new, "--images", "--model", "small").stderr
+    for line in ('TaskOrigin(kind="public")', 'labels = ("glass", "metal")', 'model_name = "small"'):
+        assert line in Path("bins.py").read_text()
+
+
 @pytest.mark.tensorflow
 def test_a_proposal_is_removed_if_its_import_fails(edgetrain_, process, stones):
     assert edgetrain_(*stones).code != 0

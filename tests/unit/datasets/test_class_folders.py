@@ -55,7 +55,7 @@ def test_what_cannot_be_read_is_named(folder, tmp_path):
     with pytest.raises(DataFileInvalid, match=r"garden/red/1\.png"):
         list(ClassFolders(_task(), folder, HoldOut()))
     with pytest.raises(DataFileInvalid, match="no images in CLIENT/CLASS"):
-        ClassFolders(_task(), folder / "garden", HoldOut())
+        ClassFolders(_task(), folder / "garden" / "red", HoldOut())
     with pytest.raises(UsageError, match="is not an image classifier"):
         ClassFolders(edited(), folder, HoldOut())
 

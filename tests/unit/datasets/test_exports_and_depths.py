@@ -11,8 +11,9 @@ from edgetrain.datasets.boxes.label_files import TextFiles
 from edgetrain.datasets.boxes.voc_file import read_voc
 from edgetrain.datasets.boxes.voc_layout import pictures_of
 from edgetrain.datasets.boxes.yolo import YoloFolder
-from edgetrain.datasets.images.class_folders import ClassFolders, pixel_range
-from edgetrain.datasets.proposals import picture_task_source
+from edgetrain.datasets.images.class_folders import ClassFolders
+from edgetrain.datasets.images.survey import survey_images
+from edgetrain.datasets.proposals import small_image_task_source
 from edgetrain.datasets.splits import Split, splits_among
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid
@@ -93,7 +94,9 @@ def test_deep_pictures_keep_their_range_and_the_model_scales_them(tmp_path, endi
     (part,) = source
     assert np.allclose(part.x[:], np.array(given)[part.y].reshape(2, 1, 1, 1))
     assert any("16 bits" in note for note in source.notes) == (kind is not np.uint8)
-    assert f"layers.Rescaling({scaling})" in picture_task_source(task.labels, pixels=pixel_range(paths))
+    assert f"layers.Rescaling({scaling})" in small_image_task_source(
+        task.labels, pixels=survey_images(paths).measure_pixel_range()
+    )
 
 
 @pytest.mark.parametrize(
@@ -118,3 +121,33 @@ def test_a_word_in_the_name_of_a_camera_loses_no_picture(tmp_path, folder):
     found = YoloFolder(write_files(tmp_path, CLASSES | files))
     assert len(things(found)) == 2
     assert not any("split" in note for note in found.notes)
+
+
+def test_images_are_bytes_only_if_those_of_all_clients_can_be(tmp_path):
+    for client in ("north", "south"):
+        (tmp_path / client / "dark").mkdir(parents=True)
+        Image.new("RGB", (4, 4), (1, 2, 250)).save(tmp_path / client / "dark" / "a.png")
+    task = edited(("dark", "light"), x=TensorSpec(name="x", shape=(4, 4, 3)))
+
+    def read(task):
+        source = ClassFolders(task, tmp_path, HoldOut(0))
+        return [(part.x.dtype.name, part.x[0, 0, 0].tolist()) for part in source], source.description().get("dtype")
+
+    assert read(task) == ([("uint8", [1, 2, 250])] * 2, "uint8")
+    assert read(task.changed(is_trainer=True)) == ([("float32", [1, 2, 250])] * 2, None)
+    Image.fromarray(np.full((4, 4), 128, np.uint16)).save(tmp_path / "south" / "dark" / "a.png")
+    assert read(task) == ([("float32", [1, 2, 250]), ("float32", [0.5] * 3)], None)
+
+
+def test_a_phones_folders_need_no_clients_and_its_heic_files_are_named(tmp_path):
+    for label in ("dark", "light"):
+        (tmp_path / label).mkdir()
+        (tmp_path / label / "IMG_1.HEIC").write_bytes(b"....ftypheic")
+    task = edited(("dark", "light"), x=TensorSpec(name="x", shape=(4, 4, 3)))
+    with pytest.raises(DataFileInvalid, match=r"no images are left\. Skipped HEIC images.* as JPEG.*: 2 \(dark/IMG_1"):
+        ClassFolders(task, tmp_path, HoldOut(0))
+    for number in range(30):
+        Image.new("RGB", (4, 4)).save(tmp_path / ("dark", "light")[number % 2] / f"{number}.JPG")
+    source = ClassFolders(task, tmp_path, HoldOut(0))
+    assert [len(part.y) for part in source] == [3] * 10
+    assert source.notes[0].startswith("Skipped HEIC images")

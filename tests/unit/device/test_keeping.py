@@ -17,6 +17,7 @@ from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.pictures import read_picture
 from edgetrain.device.disk import Disk
+from edgetrain.device.doubts import find_doubtful_class
 from edgetrain.device.keeping import Keeper, KeepOptions
 from edgetrain.device.scenes import Scenes, sights_of
 from edgetrain.errors import DataFileInvalid
@@ -259,3 +260,51 @@ def test_a_kill_or_a_full_disk_at_any_step_leaves_whole_pairs(tmp_path, stumble)
         assert names == {picture.stem + ending for picture in camera.pictures() for ending in (".jpg", ".txt")}
         before = len(camera.pictures())
         assert camera.see(1) == before + 1
+
+
+# --- classifiers
+
+
+@pytest.mark.parametrize(
+    ("labels", "folders"),
+    [
+        (("cat", "Äpfel & Birnen"), ["cat", "Äpfel & Birnen"]),
+        (("../up", ".hidden", "test", "a/b", "ok.", "x" * 300, "@eaDir", "fine"), [*"0123456", "fine"]),
+    ],
+)
+def test_a_classifiers_images_are_learned_as_the_class_of_their_folder(camera, labels, folders):
+    for label in range(len(labels)):
+        body = file_of(Image.fromarray(scene(label)), "JPEG")
+        doubtful = (Detection(label, 0.5, 0, 0, 1, 1),)
+        for _ in range(2):
+            camera.keeper.offer(body, read_picture(body).rgb, detections=None, doubtful=doubtful, labels=labels)
+    assert sorted(path.parent.name for path in camera.root.rglob("*.jpg")) == sorted(folders)
+    (first,) = (camera.folder / folders[0]).iterdir()
+    shutil.move(first, camera.folder / folders[1])
+    options = FolderOptions(owner="device", hold_out=HoldOut(0))
+    read = read_client(open_folder(camera.folder, options), spec_for((32, 32, 3), labels), as_flag)
+    assert sorted(read.y["y"]) == [1, *range(1, len(labels))]
+
+
+def test_the_limit_counts_the_folders_of_classes_and_a_class_without_any_name_is_said(camera):
+    def offer(seed, labels):
+        body = file_of(Image.fromarray(scene(seed)), "JPEG")
+        doubtful = (Detection(0, 0.5, 0, 0, 1, 1),)
+        camera.keeper.offer(body, read_picture(body).rgb, detections=None, doubtful=doubtful, labels=labels)
+
+    offer(0, ("a/b", "0"))
+    assert "the class 'a/b' cannot be the name of a folder" in camera.said.pop()
+    offer(1, LABELS)
+    (image,) = camera.folder.rglob("*.jpg")
+    camera.start(megabytes=1.5 * image.stat().st_size / 1e6)
+    offer(2, LABELS)
+    assert ([*camera.folder.rglob("*.jpg")], "reached its limit" in camera.said[-1]) == ([image], True)
+
+
+@pytest.mark.parametrize(
+    ("probabilities", "doubtful"),
+    [((0.26, 0.74), [1]), ((0.24, 0.76), []), ((0.2, 0.55, 0.15, 0.1), [1]), ((0.55, *[0.15] * 3), [])],
+)
+def test_a_class_is_doubtful_if_the_next_one_is_close(probabilities, doubtful):
+    answers = SimpleNamespace(values=np.array([probabilities]))
+    assert [one.label for one in find_doubtful_class(answers)] == doubtful

@@ -17,7 +17,6 @@ from tests.helpers.project import OURS, ROOT
 EXTRAS = {
     "edgetrain.cdk": {"deploy"},
     "edgetrain.cli": {"plots", "see"},
-    "edgetrain.sdk.models.detr_weights": {"tasks"},
     "edgetrain.prediction.onnx_model": {"serve"},
     "edgetrain.sdk.models.exported_onnx": {"tasks"},
     "edgetrain.sdk.runs.history_plot": {"plots"},

@@ -149,3 +149,22 @@ def test_few_or_unequal_clients_get_less_momentum(sizes, per_round, momentum):
 def test_a_site_trains_alone_only_if_the_clients_settings_can_train(world, name, is_compared):
     world.start(strategy={"name": name})
     assert (terms_for(record(world), 1, "evaluate").alone is not None) == is_compared
+
+
+@pytest.mark.parametrize(
+    ("batch", "own", "given", "wanted"),
+    [
+        (9_999, None, {}, (0.1, 10)),
+        (10_000, None, {}, (1.0, 1)),
+        (10_000, 0.5, {}, (0.5, 2)),
+        (10_000, None, {"sampling_rate": 0.1}, (0.1, 10)),
+    ],
+)
+def test_dp_sgd_draws_all_examples_by_default_if_the_task_has_one_batch(federation, batch, own, given, wanted):
+    task = {"client": ClientSettings(batch_size=batch), "run_defaults": RunDefaults(rounds=3, sampling_rate=own)}
+    put_program(federation.stores, "own", made=SPEC.model_copy(update=task))
+    private = {"example_privacy": {"noise_multiplier": 2, **given}}
+    federation.start(**private)
+    federation.start("again", run_id=RUN, **private)  # the same input resumes the run
+    client = record(federation).client
+    assert (client.example_privacy.sampling_rate, client.steps) == wanted

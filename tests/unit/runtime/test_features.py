@@ -1,5 +1,7 @@
 """The cache of features, with frozen layers that double their input."""
 
+import os
+import shutil
 from types import SimpleNamespace
 
 import numpy as np
@@ -9,6 +11,7 @@ from edgetrain import limits
 from edgetrain.contracts import TensorSpec
 from edgetrain.runtime.features import Features
 from edgetrain.runtime.interpreters import Interpreters
+from edgetrain.runtime.saved_features import SavedFeatures
 from tests.helpers.fakes.disks import full
 from tests.helpers.fakes.programs import SPEC
 
@@ -104,3 +107,47 @@ def test_a_disk_that_becomes_full_costs_only_time(monkeypatch):
         np.testing.assert_array_equal(seen(np.arange(12)), 2.0 * x)
     for rows in (x, x[::-1], x):
         np.testing.assert_array_equal(features.of(rows)(np.arange(12)), 2.0 * rows)
+
+
+def saving(cache, layers, program=b"program", spec=FROZEN):
+    return Features(only(layers), spec, saved=SavedFeatures.open(cache, program, spec))
+
+
+def test_saved_features_are_computed_once_for_each_program_unless_they_are_damaged(tmp_path):
+    x, rows, layers = pictures(3), np.arange(6), Doubling()
+    wanted = 2.0 * np.concatenate([x, x[:, :, ::-1]])
+
+    def count_calls(program):
+        layers.calls = 0
+        np.testing.assert_array_equal(saving(tmp_path / "cache", layers, program).of(x, mirrored=True)(rows), wanted)
+        return layers.calls
+
+    assert (count_calls(b"one") > 0, count_calls(b"one")) == (True, 0)
+    assert (tmp_path / "cache").stat().st_mode & 0o077 == 0
+    for damage in (lambda body: body[:-1], lambda body: body[:-1] + b"?"):
+        file = next(tmp_path.glob("cache/*/*"))
+        file.write_bytes(damage(file.read_bytes()))
+        assert (count_calls(b"one"), count_calls(b"one")) == (1, 0)
+    assert count_calls(b"other") > 0
+
+
+def test_the_saved_features_keep_to_their_limit_and_the_oldest_go_first(tmp_path, monkeypatch):
+    monkeypatch.setattr(limits, "SAVED_FEATURES_BYTES", 10 * (ROW_BYTES + 4))
+
+    def use(program, count):
+        saving(tmp_path, Doubling(), program).of(pictures(count))(np.arange(count))
+        for age, folder in enumerate(sorted(tmp_path.iterdir(), key=lambda one: one.stat().st_mtime_ns)):
+            os.utime(folder, (age, age))  # a disk's clock may not tick between two calls
+        return sorted(len([*folder.iterdir()]) for folder in tmp_path.iterdir())
+
+    assert [use(b"a", 4), use(b"b", 3), use(b"c", 1), use(b"d", 30)] == [[4], [3, 4], [1, 3], [1, 3, 6]]
+
+
+def test_large_features_are_not_saved_and_a_cache_that_fails_costs_only_time(tmp_path, monkeypatch):
+    (tmp_path / "file").touch()
+    assert SavedFeatures.open(tmp_path / "file" / "cache", b"", FROZEN) is None
+    features = saving(tmp_path / "cache", Doubling())
+    shutil.rmtree(tmp_path / "cache")
+    np.testing.assert_array_equal(features.of(pictures(2))(np.arange(2)), 2.0 * pictures(2))
+    monkeypatch.setattr(limits, "SAVED_EXAMPLE_BYTES", ROW_BYTES - 1)
+    assert SavedFeatures.open(tmp_path / "cache", b"", FROZEN) is None

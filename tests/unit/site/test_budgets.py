@@ -10,7 +10,7 @@ import pytest
 from edgetrain import keys
 from edgetrain.api.runs.watched_rounds import shown_of
 from edgetrain.cli.display import scores
-from edgetrain.contracts import ReportedRound, RunRecord, program_hash
+from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunRecord, program_hash
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
 from edgetrain.federated.privacy.examples import example_epsilon
 from edgetrain.federated.privacy.site_budgets import metrics_noise
@@ -183,6 +183,22 @@ def test_a_task_without_an_accuracy_gets_no_metrics_and_pays_for_none(operator: 
     needs = begun(operator, sites=["north"]).site_needs
     assert (play_all(operator).metrics, needs.noisy, len(north.records()[-1].spent.example_steps)) == ({}, (), 1)
     assert needs.budgets[0].after == pytest.approx(spent_by(north))
+
+
+def test_the_chosen_noise_is_for_the_tasks_sampling_rate(operator: Operator) -> None:
+    task = {"client": ClientSettings(batch_size=10_000), "run_defaults": RunDefaults(rounds=2)}
+    put_program(operator.stores, "p2", made=(spec := SPEC.model_copy(update=task)))
+    files = [
+        operator.stores.models.find(keys.program_file("toy", "p2", name))
+        for name in (keys.PROGRAM_FILE, keys.SPEC_FILE)
+    ]
+    north = operator.sites["north"]
+    north.program.spec = spec
+    north.allow({"max_example_epsilon": 8}, shares=[], programs=[program_hash(*(one.sha256 for one in files))])
+    north.run()
+    client = begun(operator, sites=["north"]).client
+    assert (client.example_privacy.sampling_rate, client.steps) == (1, 1)
+    assert example_epsilon([(client.example_privacy, 2 * 2)], north.policy.delta) == pytest.approx(8, rel=0.01)
 
 
 def test_a_sum_of_noisy_and_exact_tallies_has_the_noise_that_it_states() -> None:
