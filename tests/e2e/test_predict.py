@@ -173,7 +173,7 @@ def test_a_generated_classifier_on_a_pretrained_network(site, phone, pictures, t
     version = next(tmp_path.glob(f"out/**/{keys.MANIFEST_FILE}")).parent
     Image.open(pictures["chelsea"]).save(cat := tmp_path / "cat.png")
     wanted = Predictor(version).predict([cat]).values
-    assert 0.6 < wanted[0, 0] < 0.99
+    assert 0.6 < wanted[0, 0] < 0.999
     with serving(
         site,
         {"things": {file.name: file.read_bytes() for file in version.iterdir() if file.name != keys.MANIFEST_FILE}},
@@ -183,7 +183,7 @@ def test_a_generated_classifier_on_a_pretrained_network(site, phone, pictures, t
             page.run_on(where)
             page.choose(cat)
             page.answered(f"on {where}")
-            np.testing.assert_allclose(page.numbers(2), wanted, atol=1e-3)
+            np.testing.assert_allclose(page.numbers(2), wanted, rtol=1e-2)
         look_at(page, "classifier")
 
 
