@@ -32,6 +32,7 @@ SOURCES: Final = (
     *("requirements/site.lock", "edgetrain/*.py"),
     *(f"edgetrain/{package}/**/*.py" for package in (*CODE_PACKAGES, "cdk", "tasks")),
     *("edgetrain/deployment/*.py", "edgetrain/deployment/packaging/*.py"),
+    *("LICENSE", "edgetrain/tasks/builtin/objects.jpg", "edgetrain/tasks/letters.safetensors"),
     # The engine in C: the layer has the installed library, or one that is built from the sources.
     *("edgetrain/runtime/native/source/*.[ch]", "edgetrain/runtime/native/libraries/engine-*"),
 )
