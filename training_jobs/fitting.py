@@ -12,11 +12,13 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.quality import Findings, Quality
 from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.detection.findings import findings_in, spread_rows
 from edgetrain.errors import ModelDiverged, TrainingJobInvalid
+from edgetrain.runtime.metrics.assessing import assess_answers
 from edgetrain.runtime.metrics.evaluation import detections_in, thresholds_for
 from edgetrain.tasks.base import COMPILE, Examples, Task
 from edgetrain.tasks.calls import build_model
@@ -51,7 +53,7 @@ class Fitted:
     min_score: float = MIN_SCORE
     licences: Mapping[str, bytes] = field(default_factory=dict)
     doubt_score: float | None = None
-    quality: Quality | None = None
+    quality: Quality | Assessment | None = None
 
 
 def fit(
@@ -193,7 +195,11 @@ def _finished(
         say(f"score threshold {min_score:g}")
     metrics |= {**state.history[state.best - 1], "epochs": float(state.epoch)}
     licences = licence_files(job.model)
-    quality = _quality(job, data, train, min_score, is_chosen=doubt_score is not None) if is_detector else None
+    quality: Quality | Assessment
+    if is_detector:
+        quality = _quality(job, data, train, min_score, is_chosen=doubt_score is not None)
+    else:
+        quality = assess_answers(job.spec, metrics, data.test_y, job.answers(data.test_x), job.counted(data.test_x))
     return Fitted(job.without_optimiser(), job.spec, metrics, state.history, min_score, licences, doubt_score, quality)
 
 

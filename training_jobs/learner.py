@@ -178,7 +178,7 @@ class Learner:
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
         losses = np.concatenate([np.asarray(self._loss.each(y[rows], answers[rows], self._steps)) for rows in parts])
-        counted = self._counted(x)
+        counted = self.counted(x)
         scores = {"loss": _mean(losses[: len(x)] * (1 if weights is None else weights), counted)}
         if math.isfinite(scores["loss"]):
             scores |= scores_of(self.spec, answers, y, self._own_metrics, counted)
@@ -191,7 +191,7 @@ class Learner:
         with _unfused():
             return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
 
-    def _counted(self, x: Array) -> Array | None:
+    def counted(self, x: Array) -> Array | None:
         """Return which labels are not padding, or None if the model masks nothing."""
         from edgetrain.tasks.keras_internals import get_keras_mask
 

@@ -14,6 +14,7 @@ from typing import IO, Final
 
 from edgetrain import keys
 from edgetrain.contracts import TrainedModel
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.quality import Quality
 from edgetrain.datasets.sources import ClientSource
 from edgetrain.errors import TrainingJobFailed
@@ -37,7 +38,7 @@ class CentralResult:
     metrics: dict[str, float]
     folder: Path
     seconds: float
-    quality: Quality | None = None
+    quality: Quality | Assessment | None = None
 
 
 def train_locally(

@@ -16,8 +16,9 @@ from edgetrain.contracts import (
     Sha256,
     TaskSpec,
 )
+from edgetrain.contracts.base import optional
 from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.quality import Verdict
+from edgetrain.contracts.quality import Comparison, Verdict
 
 Share = Annotated[float, Field(ge=0, le=1)]
 
@@ -90,7 +91,8 @@ class Version(Contract):
         default=None,
         description="For a version from sites or from a private run: who can query it once it is promoted, and with which epsilon.",
     )
-    verdict: Verdict | None = Field(default=None, description="How good a detector is.")
+    verdict: Verdict | None = Field(default=None, description="How good the model is.")
+    comparison: Comparison | None = optional("With the version `beside`, by their published metrics.")
 
 
 class Versions(Contract):

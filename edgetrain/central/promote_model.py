@@ -5,8 +5,9 @@ import time
 from edgetrain import keys
 from edgetrain.central.ending import end_training
 from edgetrain.contracts import Manifest, PromoteModelRequest, Promotion, TrainingOutcome
-from edgetrain.detection.verdicts import warning_about
+from edgetrain.contracts.quality import Verdict
 from edgetrain.errors import PromotionFailed
+from edgetrain.judging.verdicts import verdict_on
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import find_record, read_record, write_record
 from edgetrain.stores.central.endpoints import SageMakerEndpoints
@@ -48,7 +49,7 @@ def promote_model(
     except PromotionFailed as error:
         return began.model_copy(update={"state": "REJECTED", "why": str(error)})
     promotions.point(manifest, stores.models, began.before)
-    return _promoted(stores, began, clock, is_poor=warning_about(manifest) is not None)
+    return _promoted(stores, began, clock, verdict_on(manifest))
 
 
 def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:
@@ -62,8 +63,10 @@ def _ended(stores: RoundStores, promotion: Promotion) -> Promotion | None:
     return promotion.model_copy(update={"state": "REJECTED", "why": outcome.why})
 
 
-def _promoted(stores: RoundStores, promotion: Promotion, clock: Clock, *, is_poor: bool) -> Promotion:
-    what = f"endpoint {promotion.endpoint} serves it" + (", although it is a poor detector" if is_poor else "")
+def _promoted(stores: RoundStores, promotion: Promotion, clock: Clock, verdict: Verdict | None) -> Promotion:
+    what = f"endpoint {promotion.endpoint} serves it"
+    if verdict is not None and verdict.is_poor:
+        what += f", although it is a poor {'detector' if verdict.assessment is None else 'model'}"
     end_training(stores, promotion.training_id, "PROMOTED", what, clock, version=promotion.version)
     stores.measures.add("PromoteModelPromoted")
     return promotion.model_copy(update={"state": "PROMOTED"})

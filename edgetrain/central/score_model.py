@@ -20,7 +20,8 @@ from edgetrain.detection.baselines import constant_metrics, worse_than_constant
 from edgetrain.detection.findings import findings_in, worst_pictures
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
-from edgetrain.rounds.live_comparison import decision, measure_live
+from edgetrain.judging.comparison import decide_promotion
+from edgetrain.rounds.live_comparison import measure_live
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.runtime.frozen import Measured, measure
 from edgetrain.stores.base import read_record, read_verified, write_record
@@ -60,7 +61,7 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
             x, objects = _examples(stores, index.validation)
             shown = measure(trained.folder, spec, x, objects)
     live_metrics = None if of_live is None else of_live.metrics
-    is_good_enough, why = decision(spec.metrics[0], measured.metrics, live, live_metrics, training.input.margin)
+    is_good_enough, why = decide_promotion(spec.metrics[0], measured.metrics, live, live_metrics, training.input.margin)
     metrics = measured.metrics | (constant_metrics(y, spec.labels) if is_detector else {})
     if (worse := worse_than_constant(metrics)) is not None:
         is_good_enough, why = False, worse
@@ -76,13 +77,13 @@ def _scored(stores: RoundStores, training: TrainingRecord) -> ScoredModel:
         history=trained.listed.history,
         pictures=worst_pictures(shown.found, objects, spec.labels, shown.min_score) if is_detector else (),
         pictures_of="test" if shown is measured else "validation",
-        quality=_quality(trained.listed, spec, measured, y) if is_detector else None,
+        quality=_quality(trained.listed, spec, measured, y) if is_detector else measured.assessment,
     )
 
 
 def _quality(trained: TrainedModel, spec: TaskSpec, measured: Measured, objects: Array) -> Quality:
     """Return the exported detector's results on the test set, with those of the job on its training images."""
-    training = None if trained.quality is None else trained.quality.training
+    training = trained.quality.training if isinstance(trained.quality, Quality) else None
     return Quality(
         task=spec.task,
         model=spec.model,

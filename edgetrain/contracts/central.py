@@ -5,6 +5,7 @@ from typing import Any, Final, Literal
 from pydantic import Field
 
 from edgetrain import limits
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.base import Contract, Identifier, Sha256, optional
 from edgetrain.contracts.quality import Quality, SeenPicture, ShownPart
 from edgetrain.contracts.records import GoldenTest
@@ -62,7 +63,7 @@ class TrainedModel(Contract):
     hyperparameters: dict[str, Any]
     golden: GoldenTest | None = None
     doubt_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
-    quality: Quality | None = optional()
+    quality: Quality | Assessment | None = optional()
 
 
 class TrainingInput(Contract):
@@ -178,7 +179,7 @@ class ScoredModel(Contract):
     #: A detector's worst images; earlier releases kept the first ones of the test set.
     pictures: tuple[SeenPicture, ...] = ()
     pictures_of: ShownPart = Field(default="test", exclude_if=lambda part: part == "test")
-    quality: Quality | None = optional()
+    quality: Quality | Assessment | None = optional()
 
 
 class RegisteredModel(Contract):

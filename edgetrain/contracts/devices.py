@@ -6,6 +6,7 @@ from pydantic import Field
 
 from edgetrain import limits
 from edgetrain.contracts.base import Contract, Document, Identifier, optional
+from edgetrain.contracts.quality import Comparison
 
 Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
@@ -172,7 +173,10 @@ class RolloutDocument(Document):
     chosen: int = Field(description="Number of enrolled devices that are selected for the version.")
     halts_at: int = Field(description="Number of failed devices that halts the roll-out.")
     notice: str | None = optional("For a model from sites or from a private run: what the devices' owners get.")
-    warning: str | None = optional("Set in the answer to a roll-out or a rollback, if the version is a poor detector.")
+    warning: str | None = optional(
+        "In the answer to a roll-out or a rollback: set if the version is poor, or a roll-out replaces a better one."
+    )
+    comparison: Comparison | None = optional("In the answer to a roll-out: with the version that it replaces.")
 
     @classmethod
     def of(cls, rollout: Rollout) -> Self:

@@ -46,7 +46,7 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("accuracy binary_accuracy categorical_accuracy sparse_categorical_accuracy", is_share=True),
     "top_k_categorical_accuracy": Metric("Top-5 accuracy", is_share=True),
     "sparse_top_k_categorical_accuracy": Metric("Top-5 accuracy", is_share=True),
-    **_titled("precision recall", is_share=True),
+    **_titled("balanced_accuracy precision recall", is_share=True),
     "ap50": Metric("Average precision (AP50)", is_share=True),
     "ap": Metric("Average precision", is_share=True),
     "f1_score": Metric("F1 score"),
@@ -67,6 +67,8 @@ METRICS: Final[dict[str, Metric]] = {
     **_titled("mean_absolute_error mean_squared_error root_mean_squared_error", is_error=True),
     **_titled("mean_absolute_percentage_error mean_squared_logarithmic_error", is_error=True),
 }
+#: The names of the share of examples that get the right class.
+ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})
 #: The entry of a version's lineage that has the standard deviation of the noise in its metrics, if sites have added some.
 METRICS_DEVIATION: Final = "metrics_deviation"
 #: The entry of the lineage of a trainer's version that names its metrics that are means over clients (`RunRecord.client_means`).

@@ -15,5 +15,5 @@ class VersionPromotion(Contract):
     before: str | None
     config: str | None = None
     is_live: bool = False
-    #: Set if the version is a poor detector. The state machine passes every field on, so none may be left out.
+    #: Set if the version is poor, or worse than the live one. The state machine passes every field on, so none may be left out.
     warning: str | None = None

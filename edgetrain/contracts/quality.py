@@ -1,14 +1,17 @@
-"""Records of a detector's results at its score threshold, and of the verdict on it."""
+"""Records of a detector's results at its score threshold, and of the verdict on a model of any kind."""
 
 from typing import Any, Final, Literal
 
 from pydantic import Field
 
+from edgetrain.contracts.assessment import Assessment, TestedBy
 from edgetrain.contracts.base import Contract, Document, optional
 
 #: The key in a manifest's lineage that holds a detector's `Quality`. It is not a field of the manifest, because devices of earlier
 #: releases refuse fields that they do not know.
 QUALITY: Final = "quality"
+#: The same for the `Assessment` of any other model.
+ASSESSMENT: Final = "assessment"
 #: Where a score threshold comes from.
 ChosenOn = Literal["validation", "test", "base", "nothing"]
 #: Why a model was not measured on its training images.
@@ -59,15 +62,17 @@ class Quality(Contract):
         description="The images on which the threshold was chosen; `base`: it is the base version's; `nothing`: it is the default."
     )
     test: Findings
-    tested_by: Literal["cloud", "devices", "sites"] = "cloud"
+    tested_by: TestedBy = "cloud"
     training: Findings | None = optional("The results on a sample of the training images, as they are.")
     unmeasured: Unmeasured | None = optional(
         "Why there is no `training`: the images are on devices or at sites, the run is private, or an earlier release has trained it."
     )
 
 
-def lineage_of(quality: Quality | None) -> dict[str, Any]:
-    """Return the entry of a version's lineage. It leaves out the classes, of which there may be too many for a manifest."""
+def lineage_of(quality: Quality | Assessment | None) -> dict[str, Any]:
+    """Return the entry of a version's lineage. It leaves out classes, of which there may be too many for a manifest."""
+    if isinstance(quality, Assessment):
+        return {ASSESSMENT: quality.shortened().model_dump(mode="json", exclude_defaults=True)}
     classes = {"test": {"classes"}, "training": {"classes"}}
     return {} if quality is None else {QUALITY: quality.model_dump(mode="json", exclude=classes)}
 
@@ -90,23 +95,48 @@ ShownPart = Literal["validation", "test"]
 
 
 class RunQuality(Contract):
-    """`quality.json`: the results of a run's last detector, and its worst images, if the run may show any."""
+    """`quality.json`: the results of a run's published model, and a detector's worst images, if the run may show any."""
 
-    quality: Quality
+    quality: Quality | Assessment
     pictures: tuple[SeenPicture, ...] = ()
     pictures_of: ShownPart = "test"
 
 
 class Verdict(Document):
-    """A description of a detector's quality in words (docs/central.md#how-good-a-version-is)."""
+    """How good a model is, in words (docs/runs.md#how-good-a-model-is)."""
 
-    is_poor: bool
-    summary: str = Field(description="What its threshold gives, and on which images.")
-    training: str = Field(description="Whether it fails on its training images, or why that is unknown.")
-    advice: str | None = Field(description="What to try; null unless it is poor.")
-    warning: str | None = Field(description="Shown whenever the version goes live; null unless it is poor.")
-    quality: Quality | None = Field(description="The counts; null if the version has only metrics.")
+    is_poor: bool = Field(
+        description="True for a poor detector, and for another model that does not beat the constant answer."
+    )
+    summary: str = Field(description="Its result, and on which examples.")
+    training: str | None = Field(
+        default=None, description="For a detector: whether it fails on its training images, or why that is unknown."
+    )
+    advice: str | None = Field(default=None, description="What to try; null unless there is a warning.")
+    warning: str | None = Field(
+        default=None,
+        description="Shown whenever the version goes live, if it is poor or never gives one of its classes.",
+    )
+    quality: Quality | None = Field(default=None, description="A detector's counts; null if it has only metrics.")
+    assessment: Assessment | None = Field(default=None, description="The same for any other model.")
+    remarks: tuple[str, ...] = Field(
+        default=(), description="Of a run: its weakest client, and a clearly better round."
+    )
 
     def sentences(self) -> list[str]:
-        """Return what is said at the end of a training or a run."""
-        return [sentence for sentence in (self.summary, self.training, self.advice) if sentence is not None]
+        """Return what is said at the end of a training or a run. A detector's summary includes its warning."""
+        warning = None if self.assessment is None else self.warning
+        return [*filter(None, (self.summary, self.training, warning, self.advice)), *self.remarks]
+
+
+class Comparison(Document):
+    """A version's result beside that of another one, such as the one in use (docs/predictions.md#before-a-version-goes-live)."""
+
+    version: int
+    other_version: int
+    metric: str | None = Field(default=None, description="Null if they cannot be compared.")
+    value: float | None = None
+    other_value: float | None = None
+    is_same_data: bool = Field(default=False, description="Whether both were measured on the same examples.")
+    is_worse: bool = False
+    summary: str

@@ -6,6 +6,7 @@ from typing import Any, Final, Literal, Self
 from pydantic import Field
 
 from edgetrain import keys, limits
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
 from edgetrain.contracts.metrics import CLIENT_MEANS
@@ -42,7 +43,7 @@ class RunPromotion(Contract):
         default=None,
         description="Who can query a promoted version from sites or from a private run, and with which epsilon.",
     )
-    warning: str | None = optional("Set if a poor detector was promoted.")
+    warning: str | None = optional("The warning of the promoted version's verdict, if it has one.")
 
     def words(self, version: int | None) -> str:
         """Describe the decision in one sentence, without a full stop."""
@@ -433,6 +434,7 @@ class ReportedRound(Contract):
     min_score: float | None = optional()
     doubt_score: float | None = optional()
     findings: Findings | None = optional("What the score threshold of a run's last detector gives.")
+    assessment: Assessment | None = optional("What the tallies show about a run's last model, if it is no detector.")
 
     def remarks(self) -> list[str]:
         """Return whose tallies were left out, with each reason once, and why there are no metrics."""

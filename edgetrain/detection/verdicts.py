@@ -1,10 +1,10 @@
-"""Say in words how good a detector is. Commands, reports and the API all use `verdict_of`. This module does not import NumPy."""
+"""Say in words how good a detector is, for `edgetrain.judging.verdicts`. This module does not import NumPy."""
 
 from collections.abc import Mapping
 from typing import Final
 
-from edgetrain.contracts import Manifest
-from edgetrain.contracts.quality import QUALITY, BoxCounts, Findings, Quality, Unmeasured, Verdict
+from edgetrain.contracts.quality import BoxCounts, Findings, Quality, Unmeasured, Verdict
+from edgetrain.text.figures import counted
 
 #: A detector is poor if its AP50 on the test images, or its F1 score at its threshold, is below this.
 POOR: Final = 0.5
@@ -26,12 +26,10 @@ UNMEASURED: Final[Mapping[Unmeasured, str]] = {
 }
 
 
-def verdict_of(
+def judge_detector(
     metrics: Mapping[str, float], quality: Quality | None, *, is_federated: bool, is_private: bool = False
-) -> Verdict | None:
-    """Return the verdict on a detector; without `quality`, as far as its metrics show it. None: it is no detector, or was not measured."""
-    if quality is None and "ap50" not in metrics:
-        return None
+) -> Verdict:
+    """Return the verdict on a detector; without `quality`, as far as the AP50 among its metrics shows it."""
     if quality is not None and not quality.test.objects:
         summary = "The test images have no objects, so they do not show how good the detector is."
         training = _on_training(quality.training, quality.unmeasured, is_poor=False)
@@ -43,7 +41,7 @@ def verdict_of(
     else:
         test = quality.test
         is_poor, result = min(test.ap50, test.f1) < POOR, f"it {_result(test)}"
-        pictures = _counted(test.pictures, "test image") + TESTED_BY[quality.tested_by]
+        pictures = counted(test.pictures, "test image") + TESTED_BY[quality.tested_by]
         summary = (
             f"At the threshold {quality.min_score:g} {result}. That is on {pictures}; {CHOSEN_ON[quality.chosen_on]}."
         )
@@ -56,23 +54,6 @@ def verdict_of(
         warning=f"Warning: this version is a poor detector: {result}." if is_poor else None,
         quality=quality,
     )
-
-
-def verdict_on(manifest: Manifest) -> Verdict | None:
-    """Return the verdict on a published version."""
-    lineage = manifest.lineage
-    return verdict_of(
-        manifest.metrics,
-        Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None,
-        is_federated=lineage.get("architecture") == "federated",
-        is_private=not lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"}),
-    )
-
-
-def warning_about(manifest: Manifest) -> str | None:
-    """Return the warning with which a version goes live, if it is a poor detector."""
-    verdict = verdict_on(manifest)
-    return None if verdict is None else verdict.warning
 
 
 def percent(share: float) -> str:
@@ -130,10 +111,6 @@ def _advice(quality: Quality | None, passes: str) -> str:
         f"More {passes} will not help. Add {pictures}, and check that the test images are labelled in the same way as the training "
         "images."
     )
-
-
-def _counted(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def _capital(text: str) -> str:

@@ -12,8 +12,8 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.quality import RunQuality, Verdict
-from edgetrain.detection.verdicts import verdict_of
 from edgetrain.history.rounds import RoundInProgress, RoundSummary
+from edgetrain.judging.verdicts import add_history, verdict_of
 from edgetrain.support.architectures import Architecture
 from edgetrain.support.function_memory import FunctionMemory
 
@@ -87,7 +87,7 @@ class RunFacts:
     head_sha256: str | None
     manifest_key: str | None
     conditions: tuple[PrivacyCondition, ...] = ()
-    #: Of a detector, once its last round is measured.
+    #: Once its last round is measured.
     quality: RunQuality | None = None
 
     @property
@@ -120,11 +120,16 @@ class RunFacts:
 
     @property
     def verdict(self) -> Verdict | None:
-        """Return how good a detector is, once the run has succeeded."""
+        """Return how good its model is, once the run has succeeded."""
         if self.last is None or self.row.status != "SUCCEEDED":
             return None
         quality = None if self.quality is None else self.quality.quality
-        return verdict_of(self.last.metrics, quality, is_federated=True, is_private=self.record.is_protected)
+        last, is_private = self.last, self.record.is_protected
+        verdict = verdict_of(
+            last.metrics, quality, is_federated=True, is_private=is_private, deviation=last.metrics_deviation
+        )
+        history = [round_.metrics for round_ in self.rounds[: last.number]]
+        return add_history(verdict, history, last.spread, may_keep_best=False)
 
     @property
     def refused(self) -> tuple[Refusal, ...]:

@@ -95,7 +95,7 @@ def read_current_facts(stores: Stores, state: RunState) -> RunFacts:
 
 
 def read_quality(runs: ObjectStore, run_id: str, rounds: int) -> RunQuality | None:
-    """Return the results of a detector whose run has ended after this many rounds, or None."""
+    """Return the results of the model of a run that has ended after this many rounds, or None."""
     return find_record(runs, keys.round_quality(run_id, rounds), RunQuality) if rounds else None
 
 

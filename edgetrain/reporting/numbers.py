@@ -6,18 +6,11 @@ from typing import Final
 
 from edgetrain.contracts import metric_of
 from edgetrain.contracts.metrics import noise_words
+from edgetrain.text.figures import counted as counted
+from edgetrain.text.figures import format_metric
+from edgetrain.text.figures import plain as plain
 
 UNITS: Final = ("kB", "MB", "GB", "TB")
-
-
-def plain(value: float | None, digits: int = 3) -> str:
-    """Format a number with `digits` significant digits, whole numbers with thousands separators; None becomes a dash."""
-    if value is None:
-        return "-"
-    if float(value).is_integer() and abs(value) < 1e15:
-        return f"{int(value):,}"
-    places = max(0, digits - 1 - floor(log10(abs(value))))
-    return f"{value:,.{min(places, 10)}f}"
 
 
 def exact(value: float) -> str:
@@ -29,7 +22,9 @@ def metric(name: str, value: float | None, deviation: float | None = None) -> st
     """Format a metric's value: a fraction in percent, anything else as a number. `deviation` is that of a fraction's noise."""
     if value is None:
         return "-"
-    return percent(value) + noise_words(deviation) if metric_of(name).is_share else plain(value)
+    return format_metric(name, value).replace(" ", "\u00a0") + noise_words(
+        deviation if metric_of(name).is_share else None
+    )
 
 
 def metrics_in(scored: Iterable[Mapping[str, object]]) -> list[str]:
@@ -81,8 +76,3 @@ def price(amount: float) -> str:
     """Format a price with all its digits, and at least two decimals."""
     written = f"${amount:.10f}".rstrip("0")
     return written if len(written.partition(".")[2]) > 2 else f"${amount:.2f}"
-
-
-def counted(count: int, one: str, many: str | None = None) -> str:
-    """Format a count with its noun: `1 round`, `2 rounds`."""
-    return f"{count:,} {one if count == 1 else many or one + 's'}"

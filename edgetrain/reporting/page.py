@@ -4,12 +4,14 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from edgetrain import __version__
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import heading_of, noise_words
 from edgetrain.federated.privacy.conditions import AS_DECLARED
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.redaction import redact_run
 from edgetrain.reporting import numbers, sections, seen_pictures, verdict, work
+from edgetrain.reporting.assessment import title_of_examples, worst_examples
 from edgetrain.reporting.client_tests import clients_own
 from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.devices import device_metrics
@@ -39,7 +41,7 @@ GOOD, BAD, ODD = "good", "bad", "odd"
 
 
 def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
-    """Return the file's text. All names and texts from outside are escaped. `pictures` are PNGs of a detector's worst ones."""
+    """Return the file's text. All names and texts from outside are escaped. `pictures` are PNGs of the worst examples."""
     facts = redact_run(facts)
     cost, is_plain = cost_of(facts), not facts.is_private
     body = [
@@ -59,7 +61,8 @@ def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
         work.again(facts),
     ]
     absent = {name for name, part in zip(CONTENTS, body, strict=True) if part is None}
-    present = {name: title for name, title in CONTENTS.items() if name not in absent}
+    titles = CONTENTS | {"pictures": title_of_examples(facts.verdict)}
+    present = {name: title for name, title in titles.items() if name not in absent}
     heading = [
         element("h1", f"Run {facts.run_id}"),
         element("p", f"{facts.spec.title}: {_strategy(facts)}", class_="lead"),
@@ -73,6 +76,10 @@ def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
 
 def _pictures(facts: RunFacts, files: Mapping[int, bytes] | None) -> Markup | None:
     worst = facts.quality
+    if worst is not None and isinstance(worst.quality, Assessment):
+        return (
+            None if files is None else worst_examples(worst.quality, files)
+        )  # a stored report shows no single example
     if worst is None or not worst.pictures:
         return None
     if files is not None:

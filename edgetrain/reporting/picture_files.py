@@ -1,14 +1,14 @@
 """Read the images that a report shows from a data set's samples."""
 
-from collections.abc import Sequence
 from math import prod
 from typing import Final
 
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.contracts import DataIndex, SeenPicture
-from edgetrain.contracts.quality import ShownPart
+from edgetrain.contracts import DataIndex, ScoredModel
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import RunQuality
 from edgetrain.federated.headers import read_header
 from edgetrain.history.facts import RunFacts
 from edgetrain.reporting.png import png
@@ -21,11 +21,10 @@ PIXELS: Final = "U8"
 CHANNELS: Final = 3
 
 
-def read_pictures(
-    store: ObjectStore, index: DataIndex, part: ShownPart, pictures: Sequence[SeenPicture]
-) -> dict[int, bytes]:
-    """Return these images as PNGs by their rows, read by ranges; none if the file is missing or has other content."""
-    file = index.test if part == "test" else index.validation
+def read_pictures(store: ObjectStore, index: DataIndex, results: RunQuality | ScoredModel) -> dict[int, bytes]:
+    """Return a model's worst images as PNGs by their rows, read by ranges; none if the file is missing or has other content."""
+    pictures = results.quality.worst if isinstance(results.quality, Assessment) else results.pictures
+    file = index.test if results.pictures_of == "test" else index.validation
     stored = store.find(file.key) if pictures and file is not None else None
     if stored is None:
         return {}
@@ -44,7 +43,7 @@ def read_pictures(
 def pictures_of(data: ObjectStore, facts: RunFacts) -> dict[int, bytes]:
     """Read a run's worst images. The report that a run stores has none: erasing a client could not remove them from it."""
     worst = facts.quality
-    return {} if worst is None else read_pictures(data, facts.data, worst.pictures_of, worst.pictures)
+    return {} if worst is None else read_pictures(data, facts.data, worst)
 
 
 def _reduced(rgb: npt.NDArray[np.uint8]) -> npt.NDArray[np.uint8]:

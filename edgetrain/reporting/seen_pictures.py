@@ -42,6 +42,11 @@ def seen(
     )
 
 
+def embed_png(file: bytes) -> str:
+    """Return the address that contains an image."""
+    return "data:image/png;base64," + base64.b64encode(file).decode()
+
+
 def _key(kind: str, text: str) -> Markup:
     sample = element("svg", _outline(kind, 2, 2, 30, 10), viewBox="0 0 34 14", aria_hidden="true", class_="sample")
     return element("span", sample, " ", text, class_="sampled")
@@ -50,10 +55,9 @@ def _key(kind: str, text: str) -> Markup:
 def _figure(picture: SeenPicture, part: ShownPart, file: bytes, labels: Sequence[str]) -> Markup:
     truths = _names_of(labels, picture.truths, scores=False)
     detected = _names_of(labels, picture.found, scores=True)
-    address = "data:image/png;base64," + base64.b64encode(file).decode()
     drawing = element(
         "svg",
-        element("image", href=address, width=SIDE, height=SIDE, preserveAspectRatio="none"),
+        element("image", href=embed_png(file), width=SIDE, height=SIDE, preserveAspectRatio="none"),
         [_box(row, "truth") for row in picture.truths],
         [_box(row, "found") for row in picture.found],
         viewBox=f"0 0 {SIDE} {SIDE}",

@@ -1,9 +1,10 @@
-"""Build the parts of a report that say how good a detector is, for central trainings and for runs."""
+"""Build the parts of a report that say how good a model is, for central trainings and for runs."""
 
 from typing import Final
 
 from edgetrain.contracts.quality import BoxCounts, Quality, Verdict
 from edgetrain.detection.verdicts import percent, worst_first
+from edgetrain.reporting.assessment import assessment_tables
 from edgetrain.reporting.markup import Markup, element, table
 from edgetrain.reporting.sections import section, shown_of
 
@@ -12,7 +13,7 @@ MOST_CLASSES: Final = 250
 
 
 def warning(verdict: Verdict | None) -> Markup | None:
-    """Build the warning at the top of the page; None unless the detector is poor."""
+    """Build the warning at the top of the page; None unless the verdict has one."""
     if verdict is None or verdict.warning is None:
         return None
     link = element("a", "What to try", href="#verdict")
@@ -20,7 +21,7 @@ def warning(verdict: Verdict | None) -> Markup | None:
 
 
 def how_good(verdict: Verdict | None) -> Markup | None:
-    """Build the section with the verdict and the counts of each class; None if the model is not a measured detector."""
+    """Build the section with the verdict and the counts of each class; None if the model was not measured."""
     if verdict is None:
         return None
     quality = verdict.quality
@@ -29,6 +30,7 @@ def how_good(verdict: Verdict | None) -> Markup | None:
         TITLE,
         [element("p", _marked_up(sentence)) for sentence in verdict.sentences()],
         None if quality is None or not quality.test.classes else _by_class(quality),
+        None if verdict.assessment is None else assessment_tables(verdict.assessment),
     )
 
 

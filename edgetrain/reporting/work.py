@@ -118,7 +118,7 @@ def money(cost: Cost) -> Markup:
             "an estimate from the run's records. The embedded cloud is free.",
             class_="lead",
         ),
-        cost_table(cost),
+        folded("How it is calculated", cost_table(cost)),
         element(
             "p",
             f"The run's objects ({numbers.size(cost.kept_bytes)}) cost {numbers.dollars(cost.dollars_a_month)} per month in S3 "

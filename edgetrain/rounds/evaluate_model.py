@@ -17,12 +17,15 @@ from edgetrain.contracts import (
     EvaluatedRound,
     ModelPointer,
     ModelPrivacy,
+    ReportedRound,
     RoundRequest,
     RowResult,
     RunPosition,
     RunRecord,
     RunRow,
 )
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import RunQuality
 from edgetrain.detection.baselines import constant_metrics
 from edgetrain.detection.thresholds import Thresholds
 from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
@@ -37,16 +40,25 @@ from edgetrain.history.rounds import FinishedRound, RunHistory
 from edgetrain.rounds.budget import cost_of_round
 from edgetrain.rounds.position import position
 from edgetrain.rounds.reported_metrics import record_reported
-from edgetrain.rounds.run_quality import record_quality
+from edgetrain.rounds.run_quality import read_published_weights, record_quality
 from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run_index, read_test_set
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_side import own_weights
+from edgetrain.runtime.metrics.assessing import assess_metrics
 from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of, thresholds_for
-from edgetrain.runtime.metrics.tallies import Tally, counted_metrics, metrics_of, metrics_on, tally_of
+from edgetrain.runtime.metrics.tallies import (
+    Tally,
+    assess_on,
+    assess_tally,
+    counted_metrics,
+    metrics_of,
+    metrics_on,
+    tally_of,
+)
 from edgetrain.runtime.norm_statistics import with_statistics_of
 from edgetrain.runtime.own_data import Inputs, OwnData, after_round, as_array
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.stores.base import ObjectStore, read_record, read_verified, write_record
+from edgetrain.stores.base import ObjectStore, find_record, read_record, read_verified, write_record
 from edgetrain.stores.client_states import ClientStates
 from edgetrain.stores.run_history import last_updates, read_run_record
 from edgetrain.stores.strategy_code import read_client_code
@@ -90,7 +102,7 @@ def evaluate_model(
     # A later repetition gives the same answer as the first attempt.
     position_after = position(stores, run, row.model_copy(update={"rounds_done": request.round}))
     if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
-        _finish(stores, sessions, programs, run, request.round)
+        _finish(stores, sessions, programs, run, request.round, measure)
     due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": due})
 
@@ -112,12 +124,61 @@ def _after_round(row: RunRow, number: int, result: RowResult | None) -> RunRow:
     return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
 
 
-def _finish(stores: RoundStores, sessions: ClientSessions, programs: Programs, run: RunRecord, number: int) -> None:
-    """Record how good the run's last model is, if it is a detector."""
-    if run.trainer is None:
-        program = programs.get(stores, run.task, run.program_id)
-        if program.spec.kind == "detection" and not isinstance(program, SelfTrainingProgram):
+def _finish(
+    stores: RoundStores,
+    sessions: ClientSessions,
+    programs: Programs,
+    run: RunRecord,
+    number: int,
+    measure: Measure | None,
+) -> None:
+    """Record how good the run's last model is, once."""
+    key = keys.round_quality(run.run_id, number)
+    if stores.runs.find(key) is not None:
+        return
+    is_measured = run.trainer is None or stores.is_simulated
+    program = programs.get(stores, run.task, run.program_id) if is_measured else None
+    if program is not None and program.spec.kind == "detection":
+        if not isinstance(program, SelfTrainingProgram):
             record_quality(stores, sessions, program, run, number)
+        return
+    last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
+    reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
+    index, assessment = read_run_index(stores, run), None if reported is None else reported.assessment
+    if run.input.privacy is not None and (run.origins is None or run.origins.metrics != "public"):
+        return
+    if program is not None and last.metrics:
+        if run.is_protected and not has_public_test(index):  # it publishes only its metrics
+            assessment = assess_metrics(program.spec, last.metrics, index.test_examples)
+        elif program.spec.reads_own_data and not has_public_test(index):
+            assessment = assess_tally(program.spec, _sum_tallies(sessions, programs, run, index, last.closed, measure))
+        else:
+            x, y = _decoded(program, read_test_set(stores, index.test))
+            assessment = assess_on(
+                program, read_published_weights(stores, last), after_round(x, number), y, last.metrics
+            )
+    elif assessment is not None and run.is_protected:
+        assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
+    if assessment is not None:
+        shown = assessment.model_copy(update={"worst": ()}) if run.is_protected else assessment
+        write_record(stores.runs, key, RunQuality(quality=shown))
+
+
+def _sum_tallies(
+    sessions: ClientSessions,
+    programs: Programs,
+    run: RunRecord,
+    index: DataIndex,
+    closed: ClosedRound,
+    measure: Measure | None,
+) -> Tally:
+    """Return the sum of the tallies of a round's model on all clients' own test sets."""
+    tests = index.client_tests
+    own = (
+        tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, closed.round, closed.next, one)
+        for one in tests
+    )
+    return np.asarray(np.sum([*(measure(run, closed.round, closed.next, tests) if measure else own)], axis=0))
 
 
 def _evaluate(
@@ -145,14 +206,7 @@ def _evaluate(
             sessions, program, run, index, model, number, closed.privacy.model if closed.privacy else None
         )
     elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
-        tests = index.client_tests
-        own = (
-            tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, number, closed.next, one)
-            for one in tests
-        )
-        metrics = metrics_of(
-            program.spec, np.sum([*(measure(run, number, closed.next, tests) if measure else own)], axis=0)
-        )
+        metrics = metrics_of(program.spec, _sum_tallies(sessions, programs, run, index, closed, measure))
     else:
         examples = _decoded(program, read_test_set(stores, index.test))
         statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))

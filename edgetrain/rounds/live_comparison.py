@@ -5,17 +5,17 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, Manifest, TaskSpec, metric_of
+from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, Manifest, ServedPointer, TaskSpec
+from edgetrain.contracts.detectors import PRETRAINED_TASK
+from edgetrain.federated import weights
+from edgetrain.prediction.versions import unusable
 from edgetrain.runtime.frozen import Measured, measure
-from edgetrain.stores.base import ObjectStore, read_verified
-
-#: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.
-ROUNDING: Final = 1e-9
+from edgetrain.stores.base import ObjectStore, find_record, read_verified
 
 Array = npt.NDArray[Any]
 
@@ -50,27 +50,25 @@ def measure_live(
         return measure(folder, spec, x, y)
 
 
-def decision(
-    metric: str, metrics: dict[str, float], live: Manifest | None, live_metrics: dict[str, float] | None, margin: float
-) -> tuple[bool, str]:
-    """Return whether the new model may be promoted, and a sentence that gives the reason."""
-    new = metrics[metric]
-    if live is None:
-        return True, f"{metric} is {new:.4f}, and there was no live version"
-    if live_metrics is None:
-        return (
-            True,
-            f"{metric} is {new:.4f}; version {live.version} cannot be compared, because it has no exported model or other classes "
-            "or inputs",
-        )
-    old = live_metrics[metric]
-    scores = f"{metric} is {new:.4f}, compared with {old:.4f} for version {live.version}"
-    facts = metric_of(metric)
-    is_good_enough = facts.worsening(new, old) <= margin + ROUNDING
-    if not margin:
-        return is_good_enough, f"{scores}: {'no worse' if is_good_enough else 'worse'}"
-    most = f"{100 * margin:g} %" if facts.is_error else f"{margin:g}"
-    return is_good_enough, f"{scores}: {'within' if is_good_enough else 'below'} the margin of {most}"
+def measure_both(
+    models: ObjectStore, new: Manifest, live: Manifest | None, test_set: bytes
+) -> tuple[dict[str, float], dict[str, float] | None]:
+    """Return the metrics of a version on the file of its test set, and those of the live one, if the two can be compared."""
+    with fetched(models, new, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
+        spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
+        examples = weights.views(test_set)
+        x, y = examples["x"], examples[spec.y[0].name]
+        of_live = None if live is None else measure_live(models, live, folder, spec, x, y)
+        return measure(folder, spec, x, y).metrics, None if of_live is None else of_live.metrics
+
+
+def find_live(models: ObjectStore, new: Manifest, pointer: ServedPointer | None) -> Manifest | None:
+    """Return the version that answers now, by the task's `served.json`. The pretrained detector does so without a promotion."""
+    if pointer is None and (new.task != PRETRAINED_TASK or new.version == 1):
+        return None
+    key = keys.model_file(new.task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
+    live = find_record(models, key, Manifest)
+    return None if live is None or (unusable(live) and not live.has_trainer) else live
 
 
 def _reads_alike(live: TaskSpec, new: TaskSpec) -> bool:

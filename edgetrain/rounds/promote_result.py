@@ -11,18 +11,15 @@ from edgetrain.contracts import (
     ServedPointer,
     TaskSpec,
 )
-from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.detection.baselines import worse_than_constant
-from edgetrain.detection.verdicts import warning_about
 from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
-from edgetrain.federated import weights
 from edgetrain.federated.privacy.audience import audience_of
+from edgetrain.judging.comparison import decide_promotion, warn_about
 from edgetrain.prediction.self_test import load_tested
-from edgetrain.prediction.versions import needed_files, unusable
-from edgetrain.rounds.live_comparison import decision, fetched, measure_live
+from edgetrain.prediction.versions import needed_files
+from edgetrain.rounds.live_comparison import fetched, find_live, measure_both
 from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
-from edgetrain.runtime.frozen import measure
-from edgetrain.stores.base import find_record, parse_record, read_record
+from edgetrain.stores.base import parse_record, read_record
 from edgetrain.stores.central.promotions import Promotions
 from edgetrain.stores.run_history import read_run_record
 
@@ -44,7 +41,7 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     if is_open(stores.state_table.run(run.run_id)):
         manifest = read_record(stores.models, key, Manifest)
         is_live, why = _promote(stores, promotions, run, manifest, request.error)
-        audience, warning = (audience_of(manifest), warning_about(manifest)) if is_live else (None, None)
+        audience, warning = (audience_of(manifest), warn_about(manifest)) if is_live else (None, None)
         promotion = RunPromotion(is_promoted=is_live, why=why, audience=audience, warning=warning)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
         stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended) if is_open(row) else row)
@@ -61,7 +58,7 @@ def _promote(
         return True, "it was already promoted"
     if error is not None:
         return False, f"the promotion failed with {error}: see the log of the function PromoteResult"
-    is_good_enough, why = _judged(stores, run, manifest, _live(stores, manifest, pointer))
+    is_good_enough, why = _judged(stores, run, manifest, find_live(stores.models, manifest, pointer))
     if is_good_enough:
         try:
             promotions.point(manifest, stores.models, before)
@@ -70,28 +67,18 @@ def _promote(
     return is_good_enough, why
 
 
-def _live(stores: RoundStores, new: Manifest, pointer: ServedPointer | None) -> Manifest | None:
-    """Return the version that answers now. The pretrained detector does so without a promotion."""
-    if pointer is None and (new.task != PRETRAINED_TASK or new.version == 1):
-        return None
-    key = keys.model_file(new.task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
-    live = find_record(stores.models, key, Manifest)
-    return None if live is None or (unusable(live) and not live.has_trainer) else live
-
-
 def _judged(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> tuple[bool, str]:
     """Return whether the version may replace the live one, and why. If the two cannot be compared, a person has to decide."""
     if (worse := worse_than_constant(manifest.metrics)) is not None:
         return False, worse
-    with fetched(stores.models, manifest, (*needed_files(manifest), keys.SPEC_FILE, keys.PROGRAM_FILE)) as folder:
+    with fetched(stores.models, manifest, (*needed_files(manifest), keys.SPEC_FILE)) as folder:
         try:
             load_tested(folder, manifest.golden)
         except SelfTestFailed as error:
             return False, str(error)
         spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
-        examples = weights.views(read_test_set(stores, read_run_index(stores, run).test))
-        x, y = examples["x"], examples[spec.y[0].name]
-        metrics = measure(folder, spec, x, y).metrics
-        of_live = None if live is None else measure_live(stores.models, live, folder, spec, x, y)
-    is_good_enough, why = decision(spec.metrics[0], metrics, live, None if of_live is None else of_live.metrics, 0)
+    metrics, of_live = measure_both(
+        stores.models, manifest, live, read_test_set(stores, read_run_index(stores, run).test)
+    )
+    is_good_enough, why = decide_promotion(spec.metrics[0], metrics, live, of_live, 0)
     return is_good_enough and (live is None or of_live is not None), why

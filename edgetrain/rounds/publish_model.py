@@ -19,6 +19,7 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION
 from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
@@ -149,7 +150,7 @@ def _lineage(
     last: EvaluatedRound,
     files: Iterable[str],
     doubt_score: float | None,
-    quality: Quality | None,
+    quality: Quality | Assessment | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:
     base, privacy = run.input.base_version, last.closed.privacy

@@ -16,6 +16,7 @@ from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
 from edgetrain.runtime.metrics.tallies import (
     Tally,
+    assess_tally,
     contradiction_in,
     examples_of,
     findings_at,
@@ -56,10 +57,12 @@ def _reported(stores: RoundStores, run: RunRecord, number: int, reports: Reports
     exact = {} if total is None or is_noisy(total) else metrics_of(spec, total, constant_box=of_devices)
     thresholds = None if total is None else thresholds_in(spec, total, constant_box=of_devices)
     min_score, doubt_score = thresholds or (None, None)
-    findings = None
+    findings, assessment = None, None
     if total is not None and spec.kind == "detection" and reports.terms.work == "evaluate":
         published, _ = threshold_of(stores.models, run, min_score, "test")
         findings = findings_at(spec, total, published, constant_box=of_devices)
+    elif total is not None and exact and reports.terms.work == "evaluate":
+        assessment = assess_tally(spec, total).model_copy(update={"tested_by": "devices" if of_devices else "sites"})
     clients = tuple(
         ClientEvaluation(
             client=site,
@@ -85,6 +88,7 @@ def _reported(stores: RoundStores, run: RunRecord, number: int, reports: Reports
         min_score=min_score,
         doubt_score=doubt_score,
         findings=findings,
+        assessment=assessment,
     )
 
 

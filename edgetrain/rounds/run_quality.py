@@ -28,13 +28,11 @@ Seen = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 def record_quality(
     stores: RoundStores, sessions: ClientSessions, program: TrainingProgram, run: RunRecord, number: int
 ) -> None:
-    """Write `quality.json` of a detector after round `number`, once, if the cloud's test set or clients' tallies have measured it.
+    """Write `quality.json` of a detector after round `number`, if the cloud's test set or clients' tallies have measured it.
 
     A run with `privacy` uses only a public test set. No private run reads training images for it, or names images to show.
     """
     key = keys.round_quality(run.run_id, number)
-    if stores.runs.find(key) is not None:
-        return
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
     index, spec = read_run_index(stores, run), program.spec
@@ -47,14 +45,20 @@ def record_quality(
         write_record(stores.runs, key, RunQuality(quality=quality.model_copy(update={"tested_by": tested_by})))
 
 
+def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[str, npt.NDArray[np.float32]]:
+    """Return the weights of an evaluated round as a version has them: with the statistics that it was measured with."""
+    found: dict[str, npt.NDArray[np.float32]] = {}
+    for part in filter(None, (last.closed.next, last.statistics)):
+        found |= without_auxiliary(weights.views(read_verified(stores.runs, part.key, part.sha256)))
+    return found
+
+
 class _Model:
     """The model of an evaluated round, as it is published."""
 
     def __init__(self, stores: RoundStores, program: TrainingProgram, last: EvaluatedRound) -> None:
         self._program, self.spec, self.last = program, program.spec, last
-        self._weights: dict[str, npt.NDArray[np.float32]] = {}
-        for part in filter(None, (last.closed.next, last.statistics)):
-            self._weights |= without_auxiliary(weights.views(read_verified(stores.runs, part.key, part.sha256)))
+        self._weights = read_published_weights(stores, last)
 
     def sees(self, examples: bytes, most: int | None = None) -> Seen:
         """Run it on the images of a file, or on at most this many of them."""

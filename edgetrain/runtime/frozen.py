@@ -10,12 +10,14 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.detection.centres import LOGITS
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.scoring import average_precision, precision_by_class
 from edgetrain.errors import ProgramInvalid
 from edgetrain.runtime.detector import Detector
 from edgetrain.runtime.frozen_model import FrozenModel
+from edgetrain.runtime.metrics.assessing import assess_answers
 from edgetrain.runtime.metrics.evaluation import scores_of
 from edgetrain.runtime.metrics.task_metrics import accuracy_by_label, is_single_logit
 from edgetrain.runtime.program import TrainingProgram
@@ -34,6 +36,8 @@ class Measured:
     found: tuple[Sequence[Detection], ...] = ()
     #: The detector's own score threshold; `found` also has detections below it.
     min_score: float = 0.0
+    #: Of any other model.
+    assessment: Assessment | None = None
 
 
 def measure(folder: Path, spec: TaskSpec, x: Array, y: Array) -> Measured:
@@ -59,9 +63,9 @@ def measure(folder: Path, spec: TaskSpec, x: Array, y: Array) -> Measured:
         program = TrainingProgram((folder / keys.PROGRAM_FILE).read_bytes(), spec)
         own, counted = program.measure, program.counted(x)
     kept = slice(None) if counted is None else counted
-    return Measured(
-        scores_of(spec, answers, y, own, counted), accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept])
-    )
+    metrics = scores_of(spec, answers, y, own, counted)
+    by_class = accuracy_by_label(spec.kind, spec.labels, y[kept], answers[kept])
+    return Measured(metrics, by_class, assessment=assess_answers(spec, metrics, y, answers, counted))
 
 
 def answers_of(model: bytes, x: Array, preferred: str | None = None) -> Array:

@@ -134,7 +134,7 @@ class TrainDocument(Document):
     seconds: float
     folder: str = Field(description="Folder with the same layout as /opt/ml in a SageMaker training job.")
     notes: tuple[str, ...] = Field(default=(), description="Each row, column and file of the data that was left out.")
-    verdict: Verdict | None = Field(default=None, description="How good a detector is.")
+    verdict: Verdict | None = Field(default=None, description="How good the model is.")
 
 
 class TrainingDocument(Document):
@@ -158,7 +158,7 @@ class TrainingDocument(Document):
         description="Metrics of the live version; null if it could not be compared."
     )
     history: tuple[dict[str, float], ...] = Field(description="Metrics of each epoch, from the job's log.")
-    verdict: Verdict | None = Field(default=None, description="How good a detector is.")
+    verdict: Verdict | None = Field(default=None, description="How good the model is.")
 
 
 class TrainingSummary(Document):

@@ -68,7 +68,7 @@ SILENT: Final = Notes(lambda _: None)
 
 
 def note_verdict(reporter: Reporter, verdict: "Verdict | None") -> None:
-    """Show how good a model is, if it is a detector."""
+    """Show how good a model is, if it was measured."""
     for sentence in () if verdict is None else verdict.sentences():
         reporter.note(sentence)
 

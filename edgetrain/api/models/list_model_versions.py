@@ -12,10 +12,11 @@ from edgetrain.api.runs.messages import Epsilon
 from edgetrain.api.runs.watched_rounds import shown_of
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import METRICS_DEVIATION
-from edgetrain.detection.verdicts import verdict_on
 from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.federated.privacy.conditions import DECLARED, conditions_of
 from edgetrain.federated.privacy.site_names import public_audience, public_lineage
+from edgetrain.judging.comparison import compare_versions
+from edgetrain.judging.verdicts import verdict_on
 
 
 def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
@@ -28,15 +29,18 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
     task = request.path["task"]
     rest = [version for version in catalogue.versions(task) if query.next is None or version < int(query.next)]
     page = rest[: query.limit]
+    beside = None if query.beside is None else catalogue.manifest(task, query.beside)
     reply = Versions(
         task=task,
-        versions=tuple(_version(catalogue.with_attached(task, version), sees_sites(request)) for version in page),
+        versions=tuple(
+            _version(catalogue.with_attached(task, version), beside, sees_sites(request)) for version in page
+        ),
         next=str(page[-1]) if len(rest) > query.limit else None,
     )
     return Response(200, reply, {"Cache-Control": REVALIDATE})
 
 
-def _version(manifest: Manifest, names_sites: bool) -> Version:
+def _version(manifest: Manifest, beside: Manifest | None, names_sites: bool) -> Version:
     """Return the public part of a manifest: everything except where the files are stored, and perhaps the names of sites."""
     audience, means, conditions = audience_of(manifest), manifest.client_means, conditions_of(manifest)
     return Version(
@@ -51,6 +55,7 @@ def _version(manifest: Manifest, names_sites: bool) -> Version:
         epsilon=_epsilon(manifest.lineage, is_declared=DECLARED in conditions),
         audience=audience if names_sites else public_audience(audience),
         verdict=verdict_on(manifest),
+        comparison=None if beside is None or beside.version == manifest.version else compare_versions(manifest, beside),
     )
 
 

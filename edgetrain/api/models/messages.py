@@ -53,7 +53,7 @@ class PromotionEntry(Contract):
     version: int = Field(ge=1)
     status: Literal["RUNNING", "SUCCEEDED", "FAILED"]
     error: str | None
-    warning: str | None = optional("Set if the version is a poor detector.")
+    warning: str | None = optional("Set if the version is poor, or worse than the live one.")
 
 
 class RolloutRequest(Contract):

@@ -97,7 +97,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "models",
         "Published versions, newest first",
         {200: Reply("One page", messages.Versions)},
-        OF_TASK,
+        (*OF_TASK, "version_not_found"),
         scopes=RELEASERS,
         query=queries.VersionsQuery,
         function=Function(

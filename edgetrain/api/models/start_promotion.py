@@ -15,8 +15,8 @@ from edgetrain.api.models.catalogue import Catalogue, checked_task
 from edgetrain.api.models.messages import PromotionEntry, PromotionRequest
 from edgetrain.contracts import VersionPromotion
 from edgetrain.detection.baselines import worse_than_constant
-from edgetrain.detection.verdicts import warning_about
 from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
+from edgetrain.judging.comparison import compare_versions, warn_about
 from edgetrain.stores.executions import Execution, Executions, fresh_run_id
 
 
@@ -41,13 +41,17 @@ def start_promotion(
         raise RequestRefused(
             f"version {wanted.version} is not deployed without force: {worse}", code="worse_than_constant"
         )
+    live = catalogue.live(task, {})
+    comparison = (
+        None if live is None or live == wanted.version else compare_versions(manifest, catalogue.manifest(task, live))
+    )
     promotion = VersionPromotion(
         id=fresh_run_id(task, now()),
         task=task,
         version=wanted.version,
         endpoint=endpoints.get(task, shared),
         before=catalogue.served_pointer(task),
-        warning=warning_about(manifest),
+        warning=warn_about(manifest, comparison),
     )
     if executions.start(promotion.id, promotion.model_dump_json()) is None:
         raise TransientError(f"an execution named {promotion.id!r} was started at the same time")

@@ -16,11 +16,11 @@ from edgetrain.api.runs.report_links import link_to
 from edgetrain.api.runs.watched_rounds import AT_ONCE, READING_SECONDS
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
 from edgetrain.contracts.quality import Verdict
-from edgetrain.detection.verdicts import verdict_on
 from edgetrain.errors import RequestRefused
 from edgetrain.history.facts import CountedRound
 from edgetrain.history.reading import Stores, read_round
 from edgetrain.history.redaction import redact_round
+from edgetrain.judging.verdicts import verdict_on
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import lines_of
 from edgetrain.stores.base import find_record, read_record
@@ -78,7 +78,7 @@ def get_run_details(
             site_count=len(given.sites),
             cost=costs.of(run, row.rounds_done, model_bytes) if admin or given.privacy is None else None,
             report=_link(reports, row, now()) if admin else None,
-            verdict=_verdict(stores, row) if spec.kind == "detection" else None,
+            verdict=_verdict(stores, row),
         )
     )
 

@@ -225,7 +225,7 @@ class RunDetails(Contract):
         description="That of a private run is only for administrators, and counts an update for each client that was drawn."
     )
     report: ReportLink | None = Field(description="Only for administrators, after the run has succeeded or failed.")
-    verdict: Verdict | None = Field(default=None, description="How good the published version is, if it is a detector.")
+    verdict: Verdict | None = Field(default=None, description="How good the published version is.")
 
 
 class LaunchedRun(Contract):

@@ -13,7 +13,7 @@ from edgetrain.api.runs.status import KnownExecutions
 from edgetrain.api.runs.watched_rounds import AT_ONCE, shown_of
 from edgetrain.api.trainings.messages import TrainingEntry, TrainingList
 from edgetrain.contracts import ScoredModel, TrainingRecord
-from edgetrain.detection.verdicts import verdict_of
+from edgetrain.judging.verdicts import verdict_of
 from edgetrain.stores.base import ObjectStore, find_record, read_record
 from edgetrain.stores.central.trainings import settled_training, training_ids
 from edgetrain.stores.executions import Execution

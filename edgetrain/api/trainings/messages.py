@@ -24,7 +24,7 @@ class TrainingEntry(Contract):
     input: dict[str, Any] = Field(description="The input with its defaults.")
     result: RunResult | None = Field(description="The main metric on the test set.")
     live_value: float | None = Field(description="That of the version which was live, on the same examples.")
-    verdict: Verdict | None = Field(description="How good it is, if it is a detector.")
+    verdict: Verdict | None = Field(description="How good it is.")
     history: tuple[dict[str, float], ...] = Field(description="The metrics of each epoch. Empty without `id`.")
 
 

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.confirming import WorseOption, confirm_worse
 from edgetrain.cli.options import TaskArgument, VersionOption
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ def promote(
     force: Annotated[
         bool, typer.Option("--force", help="Also deploy a detector that does not beat a constant box.")
     ] = False,
+    yes: WorseOption = False,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
@@ -26,11 +28,16 @@ def promote(
     The endpoint stays available. To undo a promotion, promote the earlier version with --version: `edgetrain models rollback` changes
     only the devices.
 
+    In a terminal, a version that is worse than the live one needs a confirmation; scripts get a warning.
+
     A detector that does not beat a constant box is refused. For a task with its own trainer, give its file: the model.onnx that its
     export writes is attached to the version, and served.
     """
-    done = deployment.models.promote(task, version, force=force)
+    done = deployment.models.promote(task, version, force=force, confirm=None if yes else confirm_worse)
     if as_json:
         console.emit(done)
         return
     console.result(f"{done.task} version {done.version} is live on endpoint {done.endpoint}")
+    if done.curl is not None:
+        console.note("To ask it: `edgetrain users add NAME --scopes predict`, TOKEN=$(edgetrain token NAME), and")
+        console.note(done.curl)

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.confirming import WorseOption, confirm_worse
 from edgetrain.cli.numbers import percent as whole_percent
 from edgetrain.cli.options import TaskArgument
 
@@ -23,14 +24,18 @@ def rollout(
             "--percent", parser=whole_percent, metavar="1 TO 100", help="Share of the devices that run it, in per cent."
         ),
     ] = 100,
+    yes: WorseOption = False,
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
     """Change what devices run: roll a version out to some or all of them. The endpoint keeps its version.
 
     The roll-out halts automatically if the version fails on too many devices. `edgetrain models rollback` undoes it.
+
+    In a terminal, a version that is worse than the one on the devices needs a confirmation; scripts get a warning.
     """
-    _tell(deployment.models.rollout(task, version, percent=percent), as_json=as_json)
+    done = deployment.models.rollout(task, version, percent=percent, confirm=None if yes else confirm_worse)
+    _tell(done, as_json=as_json)
 
 
 def rollback(task: TaskArgument, *, deployment: "Deployment", as_json: bool) -> None:

@@ -206,7 +206,7 @@ def _tell(document: "TrainingDocument") -> None:
 
 def _train_here(task: str, options: DataOptions, settings: dict[str, Any], out: Path | None, *, as_json: bool) -> None:
     from edgetrain.datasets.sources import ClientSource
-    from edgetrain.detection.verdicts import verdict_of
+    from edgetrain.judging.verdicts import verdict_of
     from edgetrain.sdk.documents import TrainDocument
     from edgetrain.sdk.tasks.proposals import task_for
 

@@ -141,9 +141,10 @@ def _say(running: "RunningCloud", stacks: dict[str, str], page: str | None, *, a
         console.note(f"{name}: {status}")
     for account in additional_accounts(running.data_dir):
         console.note(f"Account {account.account}: {account.endpoint or 'not running'}")
-    if page is not None:
-        console.note(f"Web app: {page}/ (to create an account: `edgetrain users invite NAME`)")
     console.note('To use it with other AWS tools: eval "$(edgetrain env)"')
+    if page is not None:
+        console.note(f"Web app: {page}/")
+        console.note("To sign in as an operator, get a password with `edgetrain users invite NAME --operator`.")
 
 
 def _wait(folder: Path) -> None:

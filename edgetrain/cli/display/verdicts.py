@@ -1,4 +1,4 @@
-"""Prints how good a detector is."""
+"""Prints how good a model is."""
 
 from typing import TYPE_CHECKING, Final
 
@@ -12,7 +12,7 @@ MOST_CLASSES: Final = 10
 
 
 def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
-    """Print the verdict, if the model is a detector. `by_class` adds the worst classes, for a training that has no report."""
+    """Print the verdict, if the model was measured. `by_class` adds the worst classes, for a training that has no report."""
     from edgetrain.detection.verdicts import counts_in_words, worst_first
 
     if verdict is None:
@@ -22,5 +22,10 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
     if by_class and verdict.quality is not None and len(verdict.quality.test.classes) > 1:
         for name, counts in worst_first(verdict.quality.test)[:MOST_CLASSES]:
             console.note(f"  {name}: {counts_in_words(counts)}")
+    if by_class and verdict.assessment is not None:
+        for name, own in [*verdict.assessment.classes.items()][:MOST_CLASSES]:
+            console.note(
+                f"  {name}: finds {own.right:,} of {own.examples:,}; {own.answers - own.right:,} wrong answers"
+            )
     for sentence in others:
         console.note(sentence)

@@ -24,7 +24,7 @@ from edgetrain.contracts import (
     metric_of,
 )
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
-from edgetrain.contracts.quality import QUALITY
+from edgetrain.contracts.quality import ASSESSMENT, QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
 
 #: The entry of a version's lineage that has its `VersionPrivacy`.
@@ -38,7 +38,7 @@ PUBLISHED: Final = frozenset(
     | {CLIENT_MEANS}
 )
 #: Entries of a lineage that are measured on the test set, and that a private run has only if that is public.
-OF_PUBLIC_TEST: Final = frozenset({QUALITY})
+OF_PUBLIC_TEST: Final = frozenset({QUALITY, ASSESSMENT})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
 OF_CLIENTS: Final = frozenset({"dataset_id"})
 #: Kinds of data from which earlier versions took a task's classes or columns, without recording whether they did.

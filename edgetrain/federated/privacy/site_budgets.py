@@ -12,13 +12,13 @@ from edgetrain.contracts import (
     SitePolicy,
     TaskSpec,
 )
+from edgetrain.contracts.metrics import ACCURACIES
 from edgetrain.federated.privacy.examples import example_epsilon, example_noise
 
 #: The noise of a site's metrics is such that this many measurements would use up its whole budget.
 MEASUREMENTS: Final = 10
 #: A run that names no epsilon gets so much noise that this many such runs would fit into what is left.
 RUNS: Final = 2
-ACCURACIES: Final = frozenset({"accuracy", "sparse_categorical_accuracy", "categorical_accuracy"})
 #: Kinds of steps, each with their number.
 Steps = Sequence[tuple[ExamplePrivacy, int]]
 

@@ -2,7 +2,9 @@
 
 from typing import Final
 
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.reporting import numbers, seen_pictures, verdict
+from edgetrain.reporting.assessment import title_of_examples, worst_examples
 from edgetrain.reporting.markup import Markup, element
 from edgetrain.reporting.page import BAD, GOOD, ODD, document, figures
 from edgetrain.reporting.trainings import sections
@@ -16,11 +18,11 @@ def training_report(facts: TrainingFacts) -> str:
     """Return the file's text. All names and texts from outside are escaped."""
     cost = cost_of_training(facts)
     parts = {
-        "decision": ("Decision", sections.decision(facts)),
         "verdict": (verdict.TITLE, verdict.how_good(facts.verdict)),
+        "decision": ("Decision", sections.decision(facts)),
         "learning": ("Training", sections.learning(facts)),
         "classes": ("Results by class", sections.classes(facts)),
-        "pictures": (seen_pictures.TITLE, _pictures(facts)),
+        "pictures": (title_of_examples(facts.verdict), _pictures(facts)),
         "cost": ("Cost", sections.money(facts, cost)),
         "settings": ("Settings", sections.settings(facts)),
         "lineage": ("Origin", sections.lineage(facts)),
@@ -48,6 +50,8 @@ def _pictures(facts: TrainingFacts) -> Markup | None:
     scored = facts.scored
     if scored is None:
         return None
+    if isinstance(scored.quality, Assessment):
+        return worst_examples(scored.quality, facts.pictures)
     return seen_pictures.seen(scored.pictures, scored.pictures_of, facts.pictures, facts.labels)
 
 

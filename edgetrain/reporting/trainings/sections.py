@@ -169,7 +169,7 @@ def money(facts: TrainingFacts, cost: Cost) -> Markup:
         "cost",
         "Cost",
         element("p", _costs(facts, cost), class_="lead"),
-        cost_table(cost) if cost.lines else None,
+        folded("How it is calculated", cost_table(cost)) if cost.lines else None,
         element(
             "p",
             f"The version's files ({numbers.size(cost.kept_bytes)}) cost {numbers.dollars(cost.dollars_a_month)} per month in S3 "

@@ -113,6 +113,11 @@ def recall(answers: Answers) -> float:
     return _mean_share(answers, of_truth=1.0)
 
 
+def balanced_accuracy(answers: Answers) -> float:
+    """Return the mean recall over the classes or labels that have examples. Unlike `recall`, it counts both of two classes."""
+    return mean_recall(answers.counts)
+
+
 def f1_score(answers: Answers) -> float:
     """Return the harmonic mean of a label's precision and recall, averaged over the labels."""
     return _mean_share(answers, of_truth=0.5)
@@ -197,6 +202,7 @@ CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
     "sparse_categorical_accuracy": accuracy,
     "top_k_categorical_accuracy": top_k_categorical_accuracy,
     "sparse_top_k_categorical_accuracy": top_k_categorical_accuracy,
+    "balanced_accuracy": balanced_accuracy,
     "precision": precision,
     "recall": recall,
     "f1_score": f1_score,
@@ -223,6 +229,7 @@ CLASS_METRICS: Final[dict[str, Callable[[Answers], float]]] = {
 #: The metrics that depend only on which classes or labels are predicted, and not on their scores.
 OF_CHOICES: Final = frozenset(
     {"accuracy", "binary_accuracy", "categorical_accuracy", "sparse_categorical_accuracy", "mean_io_u", "dice", "iou"}
+    | {"balanced_accuracy"}
     | {prefix + name for prefix in ("", "micro_") for name in ("precision", "recall", "f1_score")}
     | {"true_positives", "false_positives", "true_negatives", "false_negatives"}
 )
@@ -230,6 +237,12 @@ OF_CHOICES: Final = frozenset(
 
 def _mean_share(answers: Answers, *, of_truth: float) -> float:
     return share_of(answers.counts[:, answers.counted], of_truth=of_truth, only_defined=answers.only_defined)
+
+
+def mean_recall(counts: Counts) -> float:
+    """Return the balanced accuracy for `Answers.counts`; 0 if no label has an example."""
+    right, true, _ = counts[:, counts[1] > 0]
+    return mean_of(right / true, 0.0, only_defined=False)
 
 
 def overlap_of(counts: Counts, *, only_defined: bool = True) -> float:

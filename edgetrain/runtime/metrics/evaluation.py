@@ -79,13 +79,17 @@ def _of_trainer(
 ) -> dict[str, float]:
     """Return a trainer's metrics. All its answers are held at once, which a tally avoids."""
     spec, own = program.spec, evaluated(program, weights, x, y)
-    if pieces := list(predicted(program, weights, x, y, for_loss="loss" not in own)):
-        answers, labels = (
-            np.concatenate(arrays) for arrays in zip(*((one.answers, one.labels) for one in pieces), strict=True)
-        )
-        loss = math.fsum(one.loss * len(one.labels) for one in pieces) / len(labels)
-        own = {"loss": loss, **scores_of(spec, answers, labels, only_defined=only_defined), **own}
+    if (found := join_pieces([*predicted(program, weights, x, y, for_loss="loss" not in own)])) is not None:
+        own = {"loss": found.loss, **scores_of(spec, found.answers, found.labels, only_defined=only_defined), **own}
     return {name: own[name] for name in ("loss", *spec.metrics) if math.isfinite(own.get(name, math.nan))}
+
+
+def join_pieces(pieces: Sequence[Tested]) -> Tested | None:
+    """Return the pieces of `predicted` as one, or None if there are none."""
+    if not pieces:
+        return None
+    answers, labels = np.concatenate([one.answers for one in pieces]), np.concatenate([one.labels for one in pieces])
+    return Tested(labels, answers, None, math.fsum(one.loss * len(one.labels) for one in pieces) / len(labels))
 
 
 def evaluated(

@@ -15,12 +15,14 @@ import numpy.typing as npt
 
 from edgetrain import limits
 from edgetrain.contracts import TaskSpec, trainers
+from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import CONSTANT_AP50, metric_of
 from edgetrain.contracts.quality import Findings
 from edgetrain.detection.findings import findings_of
 from edgetrain.detection.thresholds import Thresholds, thresholds_of
 from edgetrain.errors import DataInvalid, ModelDiverged
-from edgetrain.runtime.metrics.evaluation import evaluate, evaluated, predicted, tested
+from edgetrain.runtime.metrics.assessing import assess_answers, assess_counts, assess_errors, assess_metrics
+from edgetrain.runtime.metrics.evaluation import evaluate, evaluated, join_pieces, predicted, tested
 from edgetrain.runtime.metrics.tally_parts import (
     Formula,
     Part,
@@ -28,6 +30,7 @@ from edgetrain.runtime.metrics.tally_parts import (
     class_counts_of,
     constant_recipe,
     counted_mean,
+    errors_in,
     recipe_of,
     score_counts_of,
 )
@@ -213,6 +216,40 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
         return None
     counts = class_counts_of(sums["ap50"], len(spec.labels), examples_of(tally))
     return findings_of(counts, spec.labels, min_score, pictures=examples_of(tally), ap50=ap50)
+
+
+def assess_tally(spec: TaskSpec, tally: Tally) -> Assessment:
+    """Return what a tally or a sum of tallies shows about a model that is no detector. Only some metrics need counts for each label.
+
+    Raises:
+        DataInvalid: it is not a tally of this task.
+    """
+    sums, rows = _sums(spec, _layout_of(spec, constant_box=False), tally), int(tally[ROWS])
+    known = assess_metrics(spec, metrics_of(spec, tally), examples_of(tally))
+    if "labels" in sums and spec.labels:
+        return assess_counts(known, spec.kind, spec.labels, sums["labels"].reshape(3, -1), rows)
+    if "moments" in sums and spec.kind == "regression" and spec.labels:
+        return assess_errors(known, dict(zip(spec.labels, errors_in(sums["moments"], rows), strict=True)))
+    return known
+
+
+def assess_on(
+    program: Program,
+    weights: Mapping[str, npt.NDArray[np.float32]],
+    x: Inputs,
+    y: Mapping[str, Array],
+    metrics: Mapping[str, float],
+) -> Assessment:
+    """Return the assessment of a model that has these `metrics` on these examples. For the errors see `tally_of`."""
+    if program.spec.reads_own_data:
+        return assess_tally(program.spec, tally_of(program, weights, x, y))
+    if isinstance(program, SelfTrainingProgram):
+        found = join_pieces([*predicted(program, weights, x, y, for_loss=False)])
+    else:
+        found = tested(program, weights, x, y)
+    if found is None:
+        return assess_metrics(program.spec, metrics, len(x))
+    return assess_answers(program.spec, metrics, found.labels, found.answers, found.counted)
 
 
 def with_sum(spec: TaskSpec, tally: Tally, metric: str, total: int) -> Tally:

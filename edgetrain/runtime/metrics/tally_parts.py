@@ -11,12 +11,13 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.contracts import SHORT_METRICS, TaskSpec
+from edgetrain.contracts.assessment import NumberErrors
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.detection.baselines import best_constant, count_hits, grid_boxes
 from edgetrain.detection.scoring import Matches, matches_of
 from edgetrain.detection.thresholds import ScoreCounts
 from edgetrain.federated.sums.wide_sums import FRACTION, LARGEST, WIDTH, digits_of, numbers_in, products_of, sum_of
-from edgetrain.runtime.metrics.class_metrics import Answers, Counts, mean_of, overlap_of, share_of
+from edgetrain.runtime.metrics.class_metrics import Answers, Counts, mean_of, mean_recall, overlap_of, share_of
 from edgetrain.runtime.metrics.evaluation import MIN_SCORE, Measure, Tested, detections_in
 from edgetrain.runtime.metrics.number_metrics import OF_VARIANCE
 from edgetrain.runtime.metrics.task_metrics import answers_of, measured, numbers_of
@@ -127,6 +128,7 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
         **{f"micro_{one}": (pooled, partial(_share, of_truth, slice(None), 1)) for one, of_truth in SHARES.items()},
         **{cell: (pooled, partial(_cell, factors)) for cell, factors in CELLS.items()},
         **{one: (moments, partial(_of_moments, one)) for one in OF_VARIANCE},
+        "balanced_accuracy": (by_label, lambda sums, *_: mean_recall(sums.reshape(3, -1))),
         "mean_io_u": (by_label, lambda sums, *_: overlap_of(sums.reshape(3, -1))),
         "dice": (by_label, partial(_share, SHARES["f1_score"], foreground, 0)),
         "iou": (by_label, partial(_overlap, foreground)),
@@ -207,6 +209,20 @@ def _count_moments(sample: Sample, _: int) -> Counts:
         for t, e in zip(truth.T, (predicted - truth).T, strict=True)
         for total in (sum_of(t), products_of(t, t), sum_of(e), products_of(e, e), products_of(t, e))
     )
+
+
+def errors_in(sums: Counts, rows: int) -> list[NumberErrors]:
+    """Return the errors of each predicted number, from the sums of the part `moments`."""
+    errors = []
+    for own in sums.reshape(-1, 5 * WIDTH):
+        t, tt, e, ee, _ = (total / rows for total in numbers_in(own))
+        variance = tt - t * t if tt - t * t > NO_VARIANCE else 0
+        errors.append(
+            NumberErrors(
+                mean=float(t), deviation=math.sqrt(variance), rmse=math.sqrt(max(float(ee), 0.0)), bias=float(e)
+            )
+        )
+    return errors
 
 
 def _of_moments(metric: str, sums: Counts, rows: int, only_defined: bool) -> float:

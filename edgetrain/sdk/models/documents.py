@@ -7,8 +7,8 @@ from pydantic import Field
 from edgetrain.contracts import FileEntry, Manifest, PrivacyCondition, Sha256
 from edgetrain.contracts.base import Document
 from edgetrain.contracts.metrics import ABOUT_MEANS
-from edgetrain.contracts.quality import Verdict
-from edgetrain.detection.verdicts import verdict_on
+from edgetrain.contracts.quality import Comparison, Verdict
+from edgetrain.judging.verdicts import verdict_on
 
 if TYPE_CHECKING:
     from edgetrain.sdk.models.predictions import Predictions
@@ -28,7 +28,7 @@ class ModelVersion(Document):
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
     )
     is_live: bool = Field(default=False, description="True if it is the task's promoted version.")
-    verdict: Verdict | None = Field(default=None, description="How good a detector is.")
+    verdict: Verdict | None = Field(default=None, description="How good the model is.")
 
     @classmethod
     def of(cls, manifest: Manifest, privacy: tuple[PrivacyCondition, ...] = ()) -> Self:
@@ -159,7 +159,9 @@ class PromoteDocument(Document):
         default=None,
         description="For a version from sites or from a private run: who can query it, and with which epsilon.",
     )
-    warning: str | None = Field(default=None, description="Set if the version is a poor detector.")
+    warning: str | None = Field(default=None, description="Set if the version is poor, or worse than the previous one.")
+    comparison: Comparison | None = Field(default=None, description="With the version that was live before.")
+    curl: str | None = Field(default=None, description="A request to the API, with the token in `$TOKEN`.")
 
 
 class PredictionsDocument(Document):

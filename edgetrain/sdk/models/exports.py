@@ -9,10 +9,11 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+import numpy as np
 import safetensors.numpy
 
 from edgetrain import keys
@@ -115,7 +116,7 @@ class Exporter:
         """
         with _empty_folder() as fresh:
             self.export(weights, fresh)
-            return self._onnx_in(fresh)
+            return self._checked_onnx(fresh, weights)
 
     def runnable(self, weights: Callable[[], Weights]) -> dict[str, bytes]:
         """Return the files from which a predictor is loaded: with the attached `model.onnx`, or else with that of `export`.
@@ -153,20 +154,51 @@ class Exporter:
         try:
             with self._exported(weights, folder) as fresh:
                 if not attached and (needs_onnx or (fresh / keys.ONNX_FILE).is_file()):
-                    self._save_onnx(fresh, folder, is_needed=needs_onnx)
+                    self._save_onnx(fresh, weights, folder, is_needed=needs_onnx)
         except NoExport as error:
             if needs_onnx and not attached:
                 raise UsageError(self.without_onnx(error)) from error
             if error.is_expected:
                 self.note(f"Nothing is exported: {error}")
 
-    def _save_onnx(self, exported: Path, folder: Path, *, is_needed: bool) -> None:
+    def _save_onnx(self, exported: Path, weights: Weights, folder: Path, *, is_needed: bool) -> None:
         try:
-            _write(folder, self._onnx_in(exported))
+            _write(folder, self._checked_onnx(exported, weights))
         except TaskInvalid as error:
             if is_needed:
                 raise UsageError(str(error)) from error
             self.note(f"Edgetrain cannot run the exported model: {error}")
+
+    def _checked_onnx(self, folder: Path, weights: Weights) -> dict[str, bytes]:
+        """Return the `ONNX_FILES` of an export, if its graph answers as `predict` does, or at least depends on the weights."""
+        from edgetrain.sdk.models.export_checks import check_uses_weights
+
+        files = self._onnx_in(folder)
+        try:
+            if not self._compare_with_predict(files, weights):
+                with _empty_folder() as other:
+                    self.export({name: _changed(array) for name, array in weights.items()}, other)
+                    check_uses_weights(files, self._onnx_in(other))
+        except ProgramInvalid as error:
+            raise TaskInvalid(f"the export of {self.trainer.file}: {error}") from error
+        return files
+
+    def _compare_with_predict(self, files: Mapping[str, bytes], weights: Weights) -> bool:
+        """Return False if the trainer has no `predict` that answers made-up arrays. Raises `ProgramInvalid` if the graph differs."""
+        from edgetrain.sdk.models.export_checks import compare_with_predict
+
+        task = self.task()
+        if not isinstance(task, TrainerTask) or (predict := task.predict) is None or self.spec.reads_own_data:
+            return False
+        try:
+            with blamed("predict", predict, task.paths, TaskInvalid), seeded(0):
+                difference = compare_with_predict(files, self.spec, partial(predict, self.state_dict(weights)))
+        except TaskInvalid as error:
+            self.note(f"{keys.ONNX_FILE} is not compared with predict, which fails on made-up examples: {error}")
+            return False
+        if difference is not None:
+            raise ProgramInvalid(difference)
+        return True
 
     def _onnx_in(self, folder: Path) -> dict[str, bytes]:
         if not (file := folder / keys.ONNX_FILE).is_file():
@@ -241,6 +273,11 @@ def _empty_folder(parent: Path | None = None) -> Iterator[Path]:
     with tempfile.TemporaryDirectory(dir=parent, prefix=".edgetrain-export-") as name:
         (folder := Path(name) / EXPORT_FOLDER).mkdir()
         yield folder
+
+
+def _changed(array: Float32) -> Float32:
+    """Return slightly other weights. A variance stays positive."""
+    return array * np.float32(0.9) + np.float32(0.01)
 
 
 def _without_export(trainer: TrainerSpec) -> NoExport:

@@ -1,6 +1,6 @@
 """`Deployment.models`: published model versions."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -15,6 +15,7 @@ from edgetrain.text.paths import from_home
 if TYPE_CHECKING:
     from edgetrain.contracts import Manifest
     from edgetrain.contracts.devices import RolloutDocument
+    from edgetrain.contracts.quality import Comparison
     from edgetrain.sdk.argument_types import RowsLike
     from edgetrain.sdk.models.documents import (
         DownloadDocument,
@@ -115,9 +116,12 @@ class Models:
         """Apply a version to raw rows, arrays or images, on this machine, as `edgetrain.predict` does."""
         from edgetrain.prediction.versions import needed_files, unusable
         from edgetrain.sdk.models.predictions import predict_with
-        from edgetrain.sdk.models.registry import checked_files
+        from edgetrain.sdk.models.registry import checked_files, read_served_pointer
 
         manifest = self._find(task, version)
+        live = read_served_pointer(self._session.federation.models, manifest.task)
+        other = "" if live is None or live.version == manifest.version else f"; the live one is version {live.version}"
+        self._session.reporter.note(f"Using {manifest.task} version {manifest.version}{other}.")
         if (exporter := self._exporter(task, manifest)) is not None:
             from edgetrain.federated.weights import views
 
@@ -156,18 +160,32 @@ class Models:
             return pretrained.import_detr(self._session.federation, self._detr_files)
         raise UsageError(f"model is {model!r}: expected ssd-mobilenet-v2 or detr-resnet-50")
 
-    def promote(self, task: str | Path, version: int | None = None, *, force: bool = False) -> "PromoteDocument":
+    def promote(
+        self,
+        task: str | Path,
+        version: int | None = None,
+        *,
+        force: bool = False,
+        confirm: "Callable[[Comparison], None] | None" = None,
+    ) -> "PromoteDocument":
         """Test a version at the task's endpoint, and wait until it is live. A detector worse than a constant box needs `force`.
 
         The first promotion of a trainer's version needs the trainer's file as `task`: the `model.onnx` of its `export` is then checked,
         and attached to the version.
+
+        The result's `comparison` is with the version that was live. If that is better, `confirm` is called first, and may raise to keep it.
         """
         from edgetrain.detection.baselines import worse_than_constant
-        from edgetrain.detection.verdicts import warning_about
         from edgetrain.federated.privacy.audience import audience_of
+        from edgetrain.judging.comparison import warn_about
+        from edgetrain.prediction.interfaces import served_interface
+        from edgetrain.prediction.sample_requests import format_curl
         from edgetrain.prediction.versions import check_usable
+        from edgetrain.rounds.live_comparison import find_live
         from edgetrain.sdk.models import promoting as serving
+        from edgetrain.sdk.models.at_endpoint import served_description
         from edgetrain.sdk.models.documents import PromoteDocument
+        from edgetrain.sdk.models.registry import read_served_pointer
         from edgetrain.stores.central.promotions import Promotions
 
         session, manifest = self._session, self._find(task, version)
@@ -190,8 +208,11 @@ class Models:
                 f"task {manifest.task!r} has no endpoint: deploy all stacks with `cdk deploy --all`, or call the construct's add_serving"
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
+        live = find_live(models, manifest, read_served_pointer(models, manifest.task))
+        comparison = self._compare(manifest, live, confirm)
         done = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
-        audience, warning = audience_of(manifest), warning_about(manifest)
+        audience, warning = audience_of(manifest), warn_about(manifest, comparison)
+        interface = served_interface(served_description(models, manifest.task, done.version), done.version, models.get)
         for remark in filter(None, (audience, warning)):
             session.reporter.note(remark)
         return PromoteDocument(
@@ -201,19 +222,48 @@ class Models:
             endpoint=outputs.endpoints.get(manifest.task, outputs.shared_endpoint),
             audience=audience,
             warning=warning,
+            comparison=comparison,
+            curl=None if outputs.api_url is None else format_curl(outputs.api_url, manifest.task, interface),
         )
 
-    def rollout(self, task: str | Path, version: int, *, percent: int = 100) -> "RolloutDocument":
-        """Let `percent` of the devices run a version. The roll-out halts if it fails on too many of them."""
+    def rollout(
+        self,
+        task: str | Path,
+        version: int,
+        *,
+        percent: int = 100,
+        confirm: "Callable[[Comparison], None] | None" = None,
+    ) -> "RolloutDocument":
+        """Let `percent` of the devices run a version. The roll-out halts if it fails on too many of them.
+
+        If the version that it replaces is better, `confirm` is called first, and may raise to keep that one.
+        """
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
         manifest = self._find(task, version)
-        return self._noted(self._rollouts().roll_out(manifest, percent))
+        rollouts = self._rollouts()
+        comparison = self._compare(manifest, rollouts.find_replaced(manifest), confirm)
+        return self._noted(rollouts.roll_out(manifest, percent, comparison))
 
     def rollback(self, task: str | Path) -> "RolloutDocument":
         """Return all devices to the version before the last roll-out."""
         name = self._session.name_of(task)
         return self._noted(self._rollouts().roll_back(name))
+
+    def _compare(
+        self, new: "Manifest", in_use: "Manifest | None", confirm: "Callable[[Comparison], None] | None"
+    ) -> "Comparison | None":
+        """Compare a version with the one in use. A worse one is left to `confirm`, and to the warning."""
+        from edgetrain.sdk.models.comparing import compare_on_same_data
+
+        if in_use is None or in_use.version == new.version:
+            return None
+        comparison = compare_on_same_data(self._session.federation, new, in_use, self._session.reporter.note)
+        if not comparison.is_worse:
+            self._session.reporter.note(comparison.summary)
+        elif confirm is not None:
+            confirm(comparison)
+        return comparison
 
     def _noted(self, done: "RolloutDocument") -> "RolloutDocument":
         for remark in filter(None, (done.notice, done.warning)):

@@ -49,12 +49,17 @@ def find_model(federation: Federation, task: str, version: int | None = None) ->
     return newest
 
 
+def read_served_pointer(models: ObjectStore, task: str) -> ServedPointer | None:
+    """Return which version of a task was promoted last, if one was."""
+    return find_record(models, keys.served_pointer(task), ServedPointer)
+
+
 def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
     """Return a version's document. The conditions of an earlier version's epsilon depend on its data."""
     lineage, index = manifest.lineage, None
     if "epsilon" in lineage and "dataset_id" in lineage:
         index = find_record(federation.data, keys.dataset_index(manifest.task, lineage["dataset_id"]), DataIndex)
-    pointer = find_record(federation.models, keys.served_pointer(manifest.task), ServedPointer)
+    pointer = read_served_pointer(federation.models, manifest.task)
     is_live = pointer is not None and pointer.version == manifest.version
     whole = with_onnx(manifest, federation.models.get)
     return ModelVersion.of(whole, conditions_of(manifest, index)).model_copy(update={"is_live": is_live})

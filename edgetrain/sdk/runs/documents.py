@@ -120,7 +120,7 @@ class ModelDocument(Document):
         exclude_if=lambda promotion: promotion is None,
         description="With `promote`: whether the version was promoted, and why.",
     )
-    verdict: Verdict | None = optional("How good a detector is.")
+    verdict: Verdict | None = optional("How good the model is.")
 
 
 class RunDocument(Document):

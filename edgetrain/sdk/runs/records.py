@@ -1,6 +1,6 @@
 """Lists, reads and stops runs."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from edgetrain import errors, keys
@@ -14,13 +14,13 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
-from edgetrain.detection.verdicts import verdict_on
 from edgetrain.errors import EdgetrainError, RunFailed, UsageError
 from edgetrain.federated.privacy.conditions import conditions_of_run
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.schedules import client_rate, server_rate
 from edgetrain.history.reading import read_quality
 from edgetrain.history.rounds import FinishedRound, RunHistory, read_rounds
+from edgetrain.judging.verdicts import add_history, verdict_on
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.runs.documents import (
     ModelDocument,
@@ -140,6 +140,7 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         finished = history.closed(run_id, number)
         return None if finished is None else round_document(record, history.cohort(run_id, number), finished)
 
+    rounds = tuple(read_rounds(state.row.rounds, read_round))
     return RunDocument(
         run_id=run_id,
         execution_arn=state.row.execution_arn,
@@ -154,8 +155,8 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         input=record.input,
         client=record.client,
         statistics=() if spec is None else spec.exchanged(record.client).statistics,
-        model=_model(federation, record, state.row),
-        rounds=tuple(read_rounds(state.row.rounds, read_round)),
+        model=_model(federation, record, state.row, rounds),
+        rounds=rounds,
         privacy=_conditions(federation, record),
         site_needs=record.site_needs,
     )
@@ -207,15 +208,20 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
     )
 
 
-def _model(federation: Federation, run: RunRecord, row: RunRow) -> ModelDocument:
+def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence[RoundDocument]) -> ModelDocument:
     if row.model_version is None:
         return ModelDocument(task=row.task)
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     manifest = read_record(federation.models, manifest_key, Manifest)
     weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
-    verdict = verdict_on(manifest)
-    if verdict is not None and (measured := read_quality(federation.runs, row.run_id, manifest.lineage["round"])):
-        verdict = verdict.model_copy(update={"quality": measured.quality})  # with its classes
+    published = rounds[: manifest.lineage.get("round", len(rounds))]
+    measured = read_quality(federation.runs, row.run_id, len(published))
+    verdict = add_history(
+        verdict_on(manifest, None if measured is None else measured.quality),
+        [round_.metrics for round_ in published],
+        published[-1].client_metrics if published else {},
+        may_keep_best=False,
+    )
     return ModelDocument(
         task=row.task,
         version=row.model_version,

@@ -98,7 +98,7 @@ class Result:
 
     @property
     def verdict(self) -> Verdict | None:
-        """How good a detector is: in words, with the counts of each class, and whether it `is_poor`. None for other models."""
+        """How good the model is: in words, with the counts of each class, and whether it `is_poor`. None if it was not measured."""
         return self.run.model.verdict
 
     @cached_property

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 from edgetrain import keys
 from edgetrain.checks.inputs import parse_as
 from edgetrain.contracts import ScoredModel, TrainingInput, TrainingRecord
-from edgetrain.detection.verdicts import verdict_of
 from edgetrain.errors import DataNotFound, RunInputDiffers, TrainingNotFound
+from edgetrain.judging.verdicts import verdict_of
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.outputs import read_outputs, require
 from edgetrain.sdk.documents import TrainingDocument, TrainingSummary

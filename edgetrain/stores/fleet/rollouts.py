@@ -13,11 +13,12 @@ from functools import partial
 from edgetrain import keys
 from edgetrain.contracts import FileEntry, Manifest, Rollout, RolloutOrder, Signed
 from edgetrain.contracts.devices import RolloutDocument
-from edgetrain.detection.verdicts import warning_about
+from edgetrain.contracts.quality import Comparison
 from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
 from edgetrain.federated.privacy.audience import audience_on_devices
 from edgetrain.federated.privacy.site_names import public_manifest, signature_file
 from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
+from edgetrain.judging.comparison import compare_versions, warn_about
 from edgetrain.prediction.versions import check_usable, is_detector
 from edgetrain.stores.base import ObjectStore, find_record, read_verified
 from edgetrain.stores.fleet.devices import DeviceStore
@@ -34,10 +35,17 @@ class Rollouts:
     publisher: Publisher
     now: Callable[[], datetime]
 
-    def roll_out(self, manifest: Manifest, percent: int) -> RolloutDocument:
+    def find_replaced(self, manifest: Manifest) -> Manifest | None:
+        """Return the version that devices run in place of this one, if there is one."""
+        version = _settled(self.devices.rollout(manifest.task), manifest.version)
+        key = None if version is None else keys.model_file(manifest.task, version, keys.MANIFEST_FILE)
+        return None if key is None else find_record(self.models, key, Manifest)
+
+    def roll_out(self, manifest: Manifest, percent: int, comparison: Comparison | None = None) -> RolloutDocument:
         """Roll a version out to `percent` of the devices. The others run the previous version.
 
-        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out.
+        Signs the version's manifest if necessary. Rolling out a halted version starts a new roll-out. Without a `comparison` with
+        the version that it replaces, their published metrics are compared.
 
         Raises:
             ModelNotFound: the version cannot be run.
@@ -47,6 +55,8 @@ class Rollouts:
         if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
             raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
         self._sign_manifest(manifest.task, manifest.version)
+        if comparison is None and (replaced := self.find_replaced(manifest)) is not None:
+            comparison = compare_versions(manifest, replaced)
 
         def changed(current: Rollout | None) -> Rollout:
             if current is not None and current.state == "ROLLING" and current.ordered.version == manifest.version:
@@ -58,7 +68,8 @@ class Rollouts:
             return _marked(rollout, current, () if is_detector(manifest) else (manifest.version,))
 
         done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
-        return done.model_copy(update={"notice": audience_on_devices(manifest), "warning": warning_about(manifest)})
+        remarks = {"notice": audience_on_devices(manifest), "warning": warn_about(manifest, comparison)}
+        return done.model_copy(update={**remarks, "comparison": comparison})
 
     def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
         """Return all devices to the version before the task's last roll-out, which has to have this `sequence` if one is given.
@@ -81,7 +92,7 @@ class Rollouts:
 
         done = RolloutDocument.of(self.devices.change_rollout(task, changed))
         manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)
-        return done.model_copy(update={"warning": None if manifest is None else warning_about(manifest)})
+        return done.model_copy(update={"warning": None if manifest is None else warn_about(manifest)})
 
     def sign_earlier(self, say: Callable[[str], None]) -> None:
         """Sign for devices the versions that earlier releases have rolled out, and have signed only with the names of their sites."""

@@ -71,6 +71,8 @@ class TrainerTask(ShortTask):
     statistics: ClassVar[tuple[str, ...] | None]
     #: The file's `export(weights, folder)`, if it has one.
     export: ClassVar[Callable[..., Any] | None]
+    #: The file's `predict`, if it `predicts`.
+    predict: ClassVar[Callable[..., Any] | None] = None
     #: Sentences about names in the file that do not have the effect which they suggest.
     remarks: ClassVar[tuple[str, ...]]
 
@@ -212,6 +214,7 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
             *remarks_on_unused(defined, mentions, takes_weights=SAMPLE_WEIGHT in parameters),
         ),
         "export": staticmethod(module.export) if callable(defined.get("export")) else None,
+        "predict": staticmethod(module.predict) if predicts else None,
         "_build": staticmethod(module.initial_weights),
         "_load": staticmethod(seeded(0)(module.load)) if callable(defined.get("load")) else None,
         "__module__": module.__name__,

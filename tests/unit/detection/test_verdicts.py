@@ -10,7 +10,8 @@ from edgetrain.contracts.quality import Findings, Quality, lineage_of
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.findings import SHOWN, findings_in, spread_rows, worst_pictures
 from edgetrain.detection.model_choice import LARGE
-from edgetrain.detection.verdicts import percent, verdict_of, verdict_on
+from edgetrain.detection.verdicts import percent
+from edgetrain.judging.verdicts import verdict_of, verdict_on
 from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.runtime.metrics.tallies import findings_at, tally_of
 from tests.helpers.fakes.echoes import detections

@@ -24,13 +24,13 @@ from edgetrain.contracts import (
     Ticket,
     WriteReportRequest,
 )
-from edgetrain.detection.verdicts import verdict_on
 from edgetrain.errors import InvalidRunInput, RequestRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.masking.tallies import tally_for
 from edgetrain.federated.protocol.features import METRICS
 from edgetrain.federated.sums.tallies import encoded, sum_of
 from edgetrain.history.rounds import RunHistory
+from edgetrain.judging.verdicts import verdict_on
 from edgetrain.rounds.evaluate_model import evaluate_model
 from edgetrain.rounds.invite_devices import invite_devices
 from edgetrain.rounds.publish_model import _thresholds, publish_model

@@ -6,8 +6,8 @@ from edgetrain import keys
 from edgetrain.contracts import Manifest, PublishModelRequest, RunRecord
 from edgetrain.contracts.quality import RunQuality
 from edgetrain.detection.findings import findings_in
-from edgetrain.detection.verdicts import verdict_on
 from edgetrain.history.reading import read_facts
+from edgetrain.judging.verdicts import verdict_on
 from edgetrain.reporting.page import report
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.run_quality import record_quality

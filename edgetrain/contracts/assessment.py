@@ -1,0 +1,82 @@
+"""The record of how a model that is no detector answers its test examples (docs/runs.md#how-good-a-model-is)."""
+
+from typing import Final, Literal, Self
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, optional
+
+#: Who holds the test examples.
+TestedBy = Literal["cloud", "devices", "sites"]
+#: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage, which every device downloads.
+MAX_CONFUSED_CLASSES: Final = 20
+MAX_PUBLISHED_ROWS: Final = 30
+
+
+class ClassCounts(Contract):
+    """A class's or a label's test examples, how often the model has given it, and how often that was right."""
+
+    examples: int = Field(ge=0)
+    answers: int = Field(ge=0)
+    right: int = Field(ge=0)
+
+    @property
+    def recall(self) -> float | None:
+        """Return the share of its examples that get it, or None if it has none."""
+        return self.right / self.examples if self.examples else None
+
+    @property
+    def precision(self) -> float | None:
+        """Return the share of its answers that are right, or None if it is never given."""
+        return self.right / self.answers if self.answers else None
+
+
+class NumberErrors(Contract):
+    """The errors of one predicted number. The constant answer is the `mean` of the true values, and its RMSE is their `deviation`."""
+
+    mean: float
+    deviation: float
+    rmse: float
+    bias: float = Field(description="The mean of answer minus true value.")
+    mae: float | None = optional("Unknown for sites and devices.")
+    p90: float | None = optional("Nine of ten errors are at most this large. Unknown for sites and devices.")
+
+
+class WorstExample(Contract):
+    """A row of the test set with one of the model's worst answers."""
+
+    row: int = Field(ge=0)
+    truth: str
+    answer: str
+
+
+class Assessment(Contract):
+    """A model's results on test examples, beside those of the constant answer. What sites or devices do not share is empty."""
+
+    metric: str = Field(description="The task's first metric, or `loss`.")
+    examples: int = Field(ge=0)
+    tested_by: TestedBy = "cloud"
+    scores: dict[str, float] = Field(
+        default_factory=dict, description="The usual metrics of its kind of task, whichever metrics the task names."
+    )
+    baseline: dict[str, float] = Field(default_factory=dict, description="The same for the constant answer.")
+    constant: str | None = optional("The constant answer, if it is a class.")
+    intervals: dict[str, tuple[float, float]] = Field(
+        default_factory=dict, description="For some metrics, the range that has the true value with 95 % confidence."
+    )
+    classes: dict[str, ClassCounts] = Field(
+        default_factory=dict,
+        description="Those that occur, the weakest first. A version's lineage has only the first 30.",
+    )
+    never_given: tuple[str, ...] = Field(default=(), description="Classes with several test examples, and no answer.")
+    confusion: dict[str, dict[str, int]] = Field(
+        default_factory=dict,
+        description="True class -> answer -> count, without zeros. Empty for more than 20 classes.",
+    )
+    numbers: dict[str, NumberErrors] = Field(default_factory=dict)
+    worst: tuple[WorstExample, ...] = Field(default=(), description="A version's lineage leaves them out.")
+
+    def shortened(self) -> Self:
+        """Return what a version's lineage has."""
+        first = {name: dict([*getattr(self, name).items()][:MAX_PUBLISHED_ROWS]) for name in ("classes", "numbers")}
+        return self.model_copy(update={**first, "never_given": self.never_given[:MAX_PUBLISHED_ROWS], "worst": ()})

@@ -1,0 +1,91 @@
+"""The verdict on a model of any kind. Commands, reports and the API all use `verdict_of`."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.contracts import Manifest, MetricSpread, metric_of
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
+from edgetrain.contracts.quality import ASSESSMENT, QUALITY, Quality, Verdict
+from edgetrain.detection.verdicts import judge_detector
+from edgetrain.judging.assessments import judge_assessment, judge_metrics
+from edgetrain.text.figures import format_metric, name_metric
+
+#: A round is clearly better than another by more than the confidence interval, or without one by this much (`Metric.worsening`).
+CLEAR_DIFFERENCE: Final = 0.03
+
+
+def verdict_of(
+    metrics: Mapping[str, float],
+    quality: Quality | Assessment | None,
+    *,
+    is_federated: bool,
+    is_private: bool = False,
+    deviation: float | None = None,
+) -> Verdict | None:
+    """Return the verdict on a model; without `quality`, as far as its metrics show it. None: it was not measured.
+
+    `deviation` is that of the noise which sites have added to the metrics.
+    """
+    if isinstance(quality, Assessment):
+        return judge_assessment(metrics, quality, "rounds" if is_federated else "epochs", is_private=is_private)
+    if quality is not None or "ap50" in metrics:
+        return judge_detector(metrics, quality, is_federated=is_federated, is_private=is_private)
+    return judge_metrics(metrics, deviation, is_private=is_private or deviation is not None) if metrics else None
+
+
+def read_quality_of(manifest: Manifest) -> Quality | Assessment | None:
+    """Return the results that a version's lineage has."""
+    lineage = manifest.lineage
+    if ASSESSMENT in lineage:
+        return Assessment.model_validate(lineage[ASSESSMENT])
+    return Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None
+
+
+def verdict_on(manifest: Manifest, quality: Quality | Assessment | None = None) -> Verdict | None:
+    """Return the verdict on a published version. `quality` has its run's whole results, of which the lineage has a part."""
+    lineage = manifest.lineage
+    return verdict_of(
+        manifest.metrics,
+        quality or read_quality_of(manifest),
+        is_federated=lineage.get("architecture") == "federated",
+        is_private=is_private(manifest),
+        deviation=lineage.get(METRICS_DEVIATION),
+    )
+
+
+def is_private(manifest: Manifest) -> bool:
+    """Return whether a version was trained with differential privacy, for clients or for examples."""
+    return not manifest.lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"})
+
+
+def add_history(
+    verdict: Verdict | None,
+    history: Sequence[Mapping[str, float]],
+    spread: Mapping[str, MetricSpread],
+    *,
+    may_keep_best: bool,
+) -> Verdict | None:
+    """Add what a run's records show: its weakest client, and a round that was clearly better than the last.
+
+    `history` has the metrics of the rounds from the first to the published one, and `spread` that one's metrics over the clients.
+    """
+    if verdict is None or not history or not history[-1]:
+        return verdict
+    metric, remarks = main_metric(history[-1]), list[str]()
+    if (among := spread.get(metric)) is not None and among.clients > 1:
+        remarks.append(
+            f"The weakest of {among.clients:,} clients is {among.worst_client}, with {format_metric(metric, among.worst)}."
+        )
+    facts, last = metric_of(metric), history[-1][metric]
+    gain, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
+    best = history[number - 1][metric]
+    interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
+    is_clear = gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= best <= interval[1]
+    if is_clear:
+        remedy = "`--keep best` publishes the best round, and a" if may_keep_best else "A"
+        remarks.append(
+            f"Round {number} was clearly better: its {name_metric(metric)} was {format_metric(metric, best)}. {remedy} smaller "
+            "`--learning-rate` may steady the run."
+        )
+    return verdict.model_copy(update={"remarks": tuple(remarks)})

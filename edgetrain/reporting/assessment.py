@@ -1,0 +1,93 @@
+"""Build the tables of a model's results by class or by number, and the section of its worst examples."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain.contracts.assessment import Assessment, WorstExample
+from edgetrain.contracts.quality import Verdict
+from edgetrain.reporting import numbers, seen_pictures
+from edgetrain.reporting.markup import Markup, element, table
+from edgetrain.reporting.sections import section, shown_of
+
+WORST_TITLE: Final = "Worst examples"
+MAX_ROWS: Final = 250
+
+
+def assessment_tables(found: Assessment) -> list[Markup]:
+    """Build a table of the classes and the confusion matrix, or a table of the numbers' errors, as far as they are known."""
+    parts = (
+        (found.classes, _tabulate_classes),
+        (found.confusion, _tabulate_confusion),
+        (found.numbers, _tabulate_errors),
+    )
+    return [build(found) for rows, build in parts if rows]
+
+
+def title_of_examples(verdict: Verdict | None) -> str:
+    """Return the title of the section with single examples."""
+    return seen_pictures.TITLE if verdict is None or verdict.assessment is None else WORST_TITLE
+
+
+def worst_examples(found: Assessment, files: Mapping[int, bytes]) -> Markup | None:
+    """Build the section of the worst examples, with their images if `files` has them by row; None if there are none."""
+    if not found.worst:
+        return None
+    caption = "The test examples whose right answers the model is furthest from"
+    if files:
+        figures = [_draw_example(one, files[one.row]) for one in found.worst if one.row in files]
+        lead = element("p", f"{caption}, as it receives them.", class_="lead")
+        return section("pictures", WORST_TITLE, lead, element("div", figures, class_="charts seen"))
+    rows = [[f"{one.row:,}", one.truth, one.answer] for one in found.worst]
+    return section("pictures", WORST_TITLE, table(caption, ["row of the test set", "correct", "answer"], rows))
+
+
+def _draw_example(example: WorstExample, file: bytes) -> Markup:
+    side, label = seen_pictures.SIDE, f"Test image {example.row}"
+    image = element("image", href=seen_pictures.embed_png(file), width=side, height=side)
+    drawing = element("svg", image, viewBox=f"0 0 {side} {side}", role="img", aria_label=label, class_="example")
+    caption = ["Correct: ", example.truth, element("br"), "Answer: ", element("strong", example.answer)]
+    return element("figure", drawing, element("figcaption", caption))
+
+
+def _tabulate_classes(found: Assessment) -> Markup:
+    def share(value: float | None) -> str:
+        return "-" if value is None else numbers.percent(value)
+
+    rows = [
+        [name, f"{one.examples:,}", share(one.recall), f"{one.answers:,}", share(one.precision)]
+        for name, one in [*found.classes.items()][:MAX_ROWS]
+    ]
+    caption = "Results by class, the weakest first" + shown_of(len(found.classes), MAX_ROWS)
+    return table(caption, ["class", "examples", "recall", "answers", "precision"], rows, numbers=range(1, 5))
+
+
+def _tabulate_confusion(found: Assessment) -> Markup:
+    names = [*dict.fromkeys([*found.confusion, *found.classes])]
+
+    def cell(truth: str, answer: str) -> Markup | str:
+        count = found.confusion.get(truth, {}).get(answer)
+        return "0" if count is None else element("strong" if truth == answer else "em", f"{count:,}")
+
+    rows = [[truth, *(cell(truth, answer) for answer in names)] for truth in found.confusion]
+    caption = "Confusion matrix: the answers (columns) for each correct class (rows)"
+    return element(
+        "div", table(caption, ["correct", *names], rows, numbers=range(1, len(names) + 1)), class_="confusion"
+    )
+
+
+def _tabulate_errors(found: Assessment) -> Markup:
+    columns = [
+        "number",
+        "mean",
+        "standard deviation",
+        "RMSE",
+        "mean error",
+        "mean absolute error",
+        "9 of 10 errors within",
+    ]
+    rows = [
+        [name, *map(numbers.plain, (one.mean, one.deviation, one.rmse, one.bias, one.mae, one.p90))]
+        for name, one in [*found.numbers.items()][:MAX_ROWS]
+    ]
+    caption = "Errors of each number" + shown_of(len(found.numbers), MAX_ROWS)
+    return table(caption, columns, rows, numbers=range(1, len(columns)))

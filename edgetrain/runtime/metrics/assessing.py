@@ -1,0 +1,171 @@
+"""Make a model's `Assessment` from its answers for test examples, or from the counts and sums that clients share."""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts import SHORT_METRICS, Kind, TaskSpec
+from edgetrain.contracts.assessment import MAX_CONFUSED_CLASSES, Assessment, ClassCounts, NumberErrors, WorstExample
+from edgetrain.contracts.metrics import ACCURACIES, main_metric
+from edgetrain.runtime.metrics.task_metrics import answers_of
+
+Array = npt.NDArray[Any]
+Interval = tuple[float, float]
+#: The normal distribution's quantile for 95 % confidence.
+Z: Final = 1.959964
+#: With fewer test examples, chance can explain that a class is never given.
+MIN_MISSED_EXAMPLES: Final = 3
+WORST_EXAMPLES: Final = 12
+MAE, RMSE = "mean_absolute_error", "root_mean_squared_error"
+
+
+def assess_metrics(spec: TaskSpec, metrics: Mapping[str, float], examples: int) -> Assessment:
+    """Return the assessment of a model of which only the metrics are known, and on how many examples they were measured."""
+    metric = main_metric(name for name in spec.metrics if name in metrics)
+    is_accuracy = spec.kind == "classification" and SHORT_METRICS.get(metric, metric) in ACCURACIES
+    has_interval = is_accuracy and examples and 0 <= metrics[metric] <= 1
+    intervals = {metric: compute_wilson_interval(metrics[metric], examples)} if has_interval else {}
+    return Assessment(metric=metric, examples=examples, intervals=intervals)
+
+
+def assess_answers(
+    spec: TaskSpec, metrics: Mapping[str, float], labels: Array, answers: Array, counted: Array | None = None
+) -> Assessment:
+    """Return the assessment for test examples with these labels and logits or numbers. `counted` says which labels are not padding."""
+    known, kept = assess_metrics(spec, metrics, len(labels)), slice(None) if counted is None else counted
+    labels, answers = labels[kept], answers[kept]
+    is_one_row_each = counted is None and not spec.steps and answers.ndim == len(("examples", "labels"))
+    if spec.kind == "regression":
+        width = answers.shape[-1]
+        truth, predicted = (one.reshape(-1, width).astype(np.float64) for one in (labels, answers))
+        return _assess_numbers(known, _name_columns(spec, width), truth, predicted, with_worst=is_one_row_each)
+    answered = answers_of(spec.kind, labels, answers)
+    names = _name_columns(spec, answered.raw.shape[1])
+    if spec.kind == "multilabel":
+        return assess_counts(known, spec.kind, names, answered.counts, len(answered.raw))
+    truth, chosen = answered.given.astype(np.int64), answered.raw.argmax(1)
+    counts = np.stack([np.bincount(one, minlength=len(names)) for one in (truth[truth == chosen], truth, chosen)])
+    found: dict[str, Any] = {"confusion": _count_confusion(names, truth, chosen, counts)}
+    if is_one_row_each:
+        own, wrong = answered.log_chances[np.arange(len(truth)), truth], np.flatnonzero(truth != chosen)
+        found["worst"] = tuple(
+            WorstExample(row=row, truth=names[truth[row]], answer=names[chosen[row]])
+            for row in wrong[np.argsort(own[wrong], kind="stable")][:WORST_EXAMPLES].tolist()
+        )
+    return assess_counts(known, spec.kind, names, counts, len(truth)).model_copy(update=found)
+
+
+def assess_counts(known: Assessment, kind: Kind, names: Sequence[str], counts: Array, rows: int) -> Assessment:
+    """Add what follows from each label's right answers, examples and answers, [3, labels], in `rows` examples or steps."""
+    right, true, chosen = np.maximum(counts, 0)  # clients report their counts, which may contradict one another
+    right = np.minimum(right, np.minimum(true, chosen))
+    classes = {
+        names[at]: ClassCounts(examples=int(true[at]), answers=int(chosen[at]), right=int(right[at]))
+        for at in sorted(
+            np.flatnonzero(true + chosen).tolist(), key=lambda at: (not true[at], right[at] / max(true[at], 1))
+        )
+    }
+    never = tuple(name for name, one in classes.items() if one.examples >= MIN_MISSED_EXAMPLES and not one.answers)
+    found: dict[str, Any] = {"classes": classes, "never_given": never}
+    if kind == "multilabel":
+        wrong, wrong_if_constant = (true + chosen - 2 * right).sum(), np.minimum(true, rows - true).sum()
+        scores, baseline = ({"accuracy": float(1 - one / rows / len(names))} for one in (wrong, wrong_if_constant))
+        return known.model_copy(update={**found, "scores": scores, "baseline": baseline})
+    if not true.any():
+        return known
+    # The steps of one example depend on each other, so they count as one for the intervals.
+    recalls, sizes = right[true > 0] / true[true > 0], true[true > 0] * min(1, known.examples / rows)
+    accuracy = float(right.sum() / true.sum())
+    intervals = {
+        "accuracy": compute_wilson_interval(accuracy, sizes.sum()),
+        "balanced_accuracy": _combine_intervals(recalls, sizes),
+    }
+    found["scores"] = {"accuracy": accuracy, "balanced_accuracy": float(recalls.mean())}
+    found["baseline"] = {"accuracy": float(true.max() / true.sum()), "balanced_accuracy": 1 / len(recalls)}
+    return known.model_copy(update={**found, "constant": names[true.argmax()], "intervals": intervals})
+
+
+def assess_errors(known: Assessment, numbers: Mapping[str, NumberErrors]) -> Assessment:
+    """Add what follows from the errors of each predicted number."""
+    squares, variances = (
+        np.array([getattr(one, name) for one in numbers.values()]) ** 2 for name in ("rmse", "deviation")
+    )
+    scores, baseline = {RMSE: math.sqrt(squares.mean())}, {RMSE: math.sqrt(variances.mean())}
+    if variances.all():
+        scores["r2_score"], baseline["r2_score"] = float(np.mean(1 - squares / variances)), 0.0
+    ranked = sorted(numbers.items(), key=lambda item: -item[1].rmse / (item[1].deviation or math.inf))
+    return known.model_copy(update={"scores": scores, "baseline": baseline, "numbers": dict(ranked)})
+
+
+def compute_wilson_interval(share: float, examples: float) -> Interval:
+    """Return the 95 % confidence interval of a share of so many examples (E. B. Wilson, 1927)."""
+    pull = Z**2 / examples
+    centre, half = share + pull / 2, math.sqrt(pull * (share * (1 - share) + pull / 4))
+    return float(max(0, (centre - half) / (1 + pull))), float(min(1, (centre + half) / (1 + pull)))
+
+
+def _combine_intervals(shares: Array, examples: Array) -> Interval:
+    """Return the interval of the mean of independent shares, from their own (G. Y. Zou, A. Donner, 2008)."""
+    lows, highs = np.transpose([compute_wilson_interval(*one) for one in zip(shares, examples, strict=True)])
+    below, above = (float(np.linalg.norm(ends - shares)) / len(shares) for ends in (lows, highs))
+    return float(shares.mean()) - below, float(shares.mean()) + above
+
+
+def _assess_numbers(
+    known: Assessment, names: Sequence[str], truth: Array, predicted: Array, *, with_worst: bool
+) -> Assessment:
+    errors = predicted - truth
+    numbers = {
+        name: NumberErrors(
+            mean=float(true.mean()),
+            deviation=float(true.std()),
+            rmse=math.sqrt(np.mean(own**2)),
+            bias=float(own.mean()),
+            mae=float(np.abs(own).mean()),
+            p90=float(np.quantile(np.abs(own), 0.9)),
+        )
+        for name, true, own in zip(names, truth.T, errors.T, strict=True)
+    }
+    found, sizes = assess_errors(known, numbers), np.abs(errors).mean(1)
+    low, high = _estimate_mean(np.mean(errors**2, 1), known.examples)
+    intervals = {MAE: _estimate_mean(sizes, known.examples), RMSE: (math.sqrt(low), math.sqrt(high))}
+    worst = (
+        WorstExample(row=row, truth=_format_numbers(truth[row]), answer=_format_numbers(predicted[row]))
+        for row in np.argsort(-sizes, kind="stable")[: WORST_EXAMPLES * with_worst].tolist()
+    )
+    return found.model_copy(
+        update={
+            "scores": {MAE: float(sizes.mean()), **found.scores},
+            # The best constant for absolute errors is the median.
+            "baseline": {MAE: float(np.abs(truth - np.median(truth, axis=0)).mean()), **found.baseline},
+            "intervals": intervals if known.examples > 1 else {},
+            "worst": tuple(worst),
+        }
+    )
+
+
+def _estimate_mean(values: Array, examples: int) -> Interval:
+    """Return the 95 % confidence interval of the mean of values that are not negative, by the normal distribution."""
+    half = Z * float(values.std()) / math.sqrt(max(examples - 1, 1))
+    return max(0.0, float(values.mean()) - half), float(values.mean()) + half
+
+
+def _count_confusion(names: Sequence[str], truth: Array, chosen: Array, counts: Array) -> dict[str, dict[str, int]]:
+    if np.count_nonzero(counts.any(0)) > MAX_CONFUSED_CLASSES:
+        return {}
+    confusion: dict[str, dict[str, int]] = {}
+    for cell, count in zip(*np.unique(truth * len(names) + chosen, return_counts=True), strict=True):
+        confusion.setdefault(names[cell // len(names)], {})[names[cell % len(names)]] = int(count)
+    return confusion
+
+
+def _name_columns(spec: TaskSpec, width: int) -> Sequence[str]:
+    """Return the task's labels, or numbers if a trainer's answers have other ones."""
+    return spec.labels if len(spec.labels) == width else [*map(str, range(width))]
+
+
+def _format_numbers(values: Array) -> str:
+    return ", ".join(f"{value:.6g}" for value in values[:5]) + ", ..." * (len(values) > 5)

@@ -1,0 +1,71 @@
+"""Check that an exported `model.onnx` answers as its trainer does."""
+
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import keys
+from edgetrain.contracts import TaskSpec
+from edgetrain.contracts.predictions import OnnxSpec, SelfTest
+from edgetrain.errors import ProgramInvalid
+from edgetrain.prediction.answers import probabilities, with_both_classes
+from edgetrain.prediction.onnx_model import OnnxModel
+from edgetrain.runtime.trainers.answers import pieces_of
+from edgetrain.runtime.trainers.arrays import Array
+
+#: The made-up examples of a comparison.
+EXAMPLES: Final = 4
+#: The share of the largest answer by which the two may differ, which leaves room for a quantised graph; and the least tolerance.
+SHARE, LEAST = 0.1, 1e-3
+#: Smaller probabilities count as this one, because float32 rounds their complement to 1.
+MIN_PROBABILITY: Final = 1e-4
+
+
+def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
+    """Return how the graph in `files` differs from the trainer's `predict` on a few made-up examples, or None if they agree."""
+    described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
+    numbers = np.array(SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]).input, np.float32)
+    x = np.stack([np.resize(np.roll(numbers, shift), spec.x.shape) for shift in range(EXAMPLES)])
+    model = OnnxModel(files[keys.ONNX_FILE], shape=spec.x.shape)
+    raw = np.stack([model.run(example, described.output) for example in x])
+    raw = (np.moveaxis(raw, 1, -1) if described.classes_first else raw).reshape(EXAMPLES * int(np.prod(spec.steps)), -1)
+    labels = np.zeros((EXAMPLES, *spec.y[0].shape), np.int64 if spec.kind == "classification" else np.float32)
+    own = np.concatenate([answers for answers, _ in pieces_of(spec, predict(x), labels, for_loss=False)])
+    exported = raw
+    if spec.kind != "regression":
+        exported = (with_both_classes if described.are_probabilities else probabilities)(spec.kind, raw)
+        own = probabilities(spec.kind, own)
+    found, wanted = (one if spec.kind == "regression" else _to_log_odds(one) for one in (exported, own))
+    differences = np.abs(found - wanted)
+    if not differences.max() > SHARE * np.abs(wanted).max() + LEAST:
+        return None
+    row, label = divmod(int(differences.argmax()), differences.shape[1])
+    return (
+        f"{keys.ONNX_FILE} does not answer as predict does: for a made-up example it gives {exported[row, label]:.4g} for "
+        f"{spec.labels[label]}, and predict {own[row, label]:.4g}. Check that export loads its argument `weights`, and that the graph "
+        "scales its input as predict does"
+    )
+
+
+def check_uses_weights(files: Mapping[str, bytes], with_other_weights: Mapping[str, bytes]) -> None:
+    """Check that two exports of different weights answer differently.
+
+    Raises:
+        ProgramInvalid: they do not.
+    """
+    one, other = (SelfTest.model_validate_json(own[keys.SELF_TEST_FILE]) for own in (files, with_other_weights))
+    may_be_saturated = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]).are_probabilities
+    is_same_graph = files[keys.ONNX_FILE] == with_other_weights[keys.ONNX_FILE]
+    if is_same_graph or (one.answer == other.answer and not may_be_saturated):
+        raise ProgramInvalid(
+            f"{keys.ONNX_FILE} gives the same answers whatever weights export gets: expected export to load its argument `weights`, "
+            "as by net.load_state_dict(...)"
+        )
+
+
+def _to_log_odds(shares: Array) -> Array:
+    """Return probabilities on a scale on which near-equal ones and near-certain ones can be told apart. Equal ones are 0."""
+    clipped = shares.clip(MIN_PROBABILITY, 1 - MIN_PROBABILITY)
+    odds = np.log(clipped / (1 - clipped))
+    return np.asarray(odds + np.log(max(shares.shape[-1] - 1, 1)))
