@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from edgetrain.sdk.data.partitions import partition
     from edgetrain.sdk.deployment import Deployment
     from edgetrain.sdk.detection.public import LocalDetector, draw, generate_scene
+    from edgetrain.sdk.models.evaluating import evaluate
     from edgetrain.sdk.models.predictions import Predictions, predict
     from edgetrain.sdk.runs.public import Run, Training
     from edgetrain.sdk.runs.results import Result
@@ -59,6 +60,7 @@ __all__ = [
     "down",
     "draw",
     "errors",
+    "evaluate",
     "from_flower",
     "generate_scene",
     "get_task",
@@ -76,6 +78,7 @@ _MODULES: Final = {
     "simulate": "sdk.simulation.simulate",
     "partition": "sdk.data.partitions",
     "predict": "sdk.models.predictions",
+    "evaluate": "sdk.models.evaluating",
     "Predictions": "sdk.models.predictions",
     "connect": "sdk.connecting",
     "up": "sdk.connecting",

@@ -21,10 +21,10 @@ from edgetrain.detection.findings import findings_in, worst_pictures
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated import weights
 from edgetrain.judging.comparison import decide_promotion
-from edgetrain.rounds.live_comparison import measure_live
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.runtime.frozen import Measured, measure
 from edgetrain.stores.base import read_record, read_verified, write_record
+from edgetrain.stores.live_comparison import measure_live
 
 Array = npt.NDArray[Any]
 

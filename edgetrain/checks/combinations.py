@@ -199,6 +199,21 @@ CONFLICTS: Final = (
         "each chooses the first weights",
         "initial_seed and base_version: expected one of them, since each chooses the first weights",
     ),
+    *(
+        Conflict(
+            Feature("`keep` `best`", lambda run: run.input.keep == "best"),
+            private,
+            "no epsilon covers the choice of a round",
+            f"keep is 'best': expected last, or nothing, with {private.name.strip('`')}, whose epsilon would not cover the choice",
+        )
+        for private in (PRIVACY, EXAMPLE_PRIVACY)
+    ),
+    Conflict(
+        SIMULATION,
+        Feature("`rounds` 0", lambda run: run.input.is_evaluation),
+        "it has no version to measure",
+        "rounds is 0: expected 1 or more in a simulation; `edgetrain evaluate` measures a model without training",
+    ),
     Conflict(
         PRIVACY,
         BY_EXAMPLES,

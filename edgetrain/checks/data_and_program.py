@@ -6,13 +6,15 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol
 
-from edgetrain.contracts import AT_SITES, TABLE_COLUMNS, DataIndex, TaskSpec, TensorSpec
+from edgetrain.contracts import AT_SITES, INPUT_NAMES, TABLE_COLUMNS, DataIndex, TaskSpec, TensorSpec
 from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.errors import TaskChanged
 
 #: Number of labels that a message lists. Of more labels, it shows only the first that differs.
 MOST_LABELS: Final = 10
-#: The source of a data set -> the options that import such data, with placeholders for paths.
+#: The entry of a data set's source with the options of its import, with placeholders for paths.
+IMPORT_OPTIONS: Final = "options"
+#: For data sets without that entry: their source -> the options that import such data.
 SOURCES: Final = {
     "LEAF": "--leaf DIR",
     "npz": "--npz DIR",
@@ -102,10 +104,22 @@ def columns_sha256(trained: Trained) -> str | None:
     return columns and hashlib.sha256(json.dumps(columns, sort_keys=True).encode()).hexdigest()
 
 
+def reads_alike(live: TaskSpec, new: TaskSpec) -> bool:
+    """Return whether the same arrays mean the same to two models: columns may differ in order or scale although the shapes agree."""
+    names = [spec.preprocessing.get(INPUT_NAMES) for spec in (live, new)]
+    return (
+        (live.kind, live.labels) == (new.kind, new.labels)
+        and live.preprocessing.get(TABLE_COLUMNS) == new.preprocessing.get(TABLE_COLUMNS)
+        and (not all(names) or names[0] == names[1])
+    )
+
+
 def import_command(task: str, source: Mapping[str, Any]) -> str:
     """Return the options that import data of this source (`DataIndex.source`) again."""
     options = SOURCES.get(source.get("kind", ""), "")
-    if "split" in source or source.get("kind") == "public":
+    if IMPORT_OPTIONS in source:
+        options = shlex.join(source[IMPORT_OPTIONS])
+    elif "split" in source or source.get("kind") == "public":
         names = ("dataset", "clients", "alpha", "seed")
         options = " ".join(f"--{name} {source[name]}" for name in names if name in source)
     elif "client_column" in source or (source.get("kind") == "csv" and "clients" in source):

@@ -7,6 +7,7 @@ from pydantic import ValidationError
 
 from edgetrain import limits
 from edgetrain.checks.combinations import Draft, check_combinations
+from edgetrain.checks.evaluations import check_evaluation_input
 from edgetrain.checks.sentences import expected_input, sentence_of, short
 from edgetrain.contracts import FEWEST_MASKED, NEW_INPUT, Contract, RunInput
 from edgetrain.errors import InvalidRunInput
@@ -37,6 +38,8 @@ def check_input(run_input: RunInput) -> None:
     Raises:
         InvalidRunInput: the message names the first that does not.
     """
+    if run_input.is_evaluation:
+        check_evaluation_input(run_input)
     check_combinations(Draft(run_input))
     _check_sizes(run_input)
     check_rounds(run_input)

@@ -30,7 +30,7 @@ def check_resumable(record: RunRecord, given: Any) -> RunInput:
         if name not in wanted.model_fields_set and getattr(original, name) == default
     }
     is_longer = wanted.rounds > original.rounds
-    if is_longer and wanted.cohorts is None:
+    if is_longer and wanted.cohorts is None and not original.is_evaluation:
         kept["rounds"] = original.rounds
     try:
         check_same(f"run {record.run_id!r}", original, wanted.model_copy(update={**kept, "run_id": original.run_id}))

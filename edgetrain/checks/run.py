@@ -7,12 +7,14 @@ from edgetrain import keys
 from edgetrain.checks.client_settings import settings_of_run
 from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.checks.data_and_program import other_model
+from edgetrain.checks.evaluations import check_evaluation
 from edgetrain.checks.inputs import check_input, parse_input
 from edgetrain.checks.memory import check_memory
 from edgetrain.checks.peers import check_peer_run
 from edgetrain.checks.resuming import check_resumable
 from edgetrain.checks.site_needs import needs_of
 from edgetrain.checks.trainers import check_trainer_settings
+from edgetrain.checks.validation import explain_missing_validation
 from edgetrain.contracts import (
     AT_SITES,
     CheckIn,
@@ -115,6 +117,7 @@ class CheckedRun:
     client: ClientSettings
     strategy_code: bytes
     first_weights: FileEntry
+    base: Manifest | None
     keeper: KeeperTerms | None
     #: If the sites mask against each other: the hash of their names and keys.
     peers: str | None
@@ -161,12 +164,19 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         _check_target(wanted, index, needs)
     check_trainer_settings(wanted, spec)
     if wanted.privacy is None:
-        refuse_without_privacy(context.budget(wanted.task))
+        instead = {"expected": "`edgetrain evaluate --data` with files of this machine"} if wanted.is_evaluation else {}
+        refuse_without_privacy(context.budget(wanted.task), **instead)
     _check_metrics(wanted, index, spec)
     _check_promotion(wanted, index, spec)
+    if wanted.keep == "best" and (lack := explain_missing_validation(index, spec, is_simulated=context.is_simulated)):
+        raise InvalidRunInput(f"keep is 'best', but there are no examples to choose a round on: {lack}. Expected last")
     code, base = context.strategy_code(wanted), context.base_version(wanted)
     weights = _first_weights(context, wanted, index, program, spec, base)
     client = settings_of_run(wanted, spec, code)
+    if wanted.keep == "best" and client.is_personal:
+        raise InvalidRunInput(
+            "keep is 'best': expected last, because clients keep their own models only of the last round"
+        )
     if context.memory is not None:
         check_memory(context.memory, wanted, spec, client)
     peers = check_peer_run(wanted, sites)
@@ -182,6 +192,7 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         client=client,
         strategy_code=code,
         first_weights=weights,
+        base=base,
         keeper=keeper,
         peers=peers,
         origins=None if wanted.privacy is None else origins_of(wanted, index, program, spec, base),
@@ -359,6 +370,8 @@ def _first_weights(
             f"base_version is {version}: its model or labels differ from those of the task's current program: expected a "
             f"version of {spec.model} with {len(spec.labels)} labels"
         )
+    if wanted.is_evaluation:
+        check_evaluation(wanted, index, spec, before)
     return files[keys.WEIGHTS_FILE]
 
 

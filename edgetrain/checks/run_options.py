@@ -93,6 +93,10 @@ class OtherRunOptions(TypedDict, total=False):
     base_version: Annotated[
         int | None, Option(RUN, "Start from the weights of this published version.", "the task's initial weights")
     ]
+    keep: Annotated[
+        Literal["last", "best"] | None,
+        Option(RUN, "The round to publish: the `last`, or the `best` on validation examples.", "last"),
+    ]
     promote: Annotated[
         bool | None, Option(RUN, "Serve the result if it is no worse than the live version on the test set.")
     ]

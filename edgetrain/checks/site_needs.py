@@ -51,7 +51,8 @@ def needs_of(
     budgets = {site: budget for site in tasks if (budget := declared[site].budget) is not None}
     measuring = {site: measurement(tasks[site].metrics_noise, spec) for site in budgets}
     unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
-    noiseless = list(budgets) if wanted.example_privacy is None and wanted.privacy is None else []
+    needs_noise = wanted.example_privacy is None and wanted.privacy is None and not wanted.is_evaluation
+    noiseless = list(budgets) if needs_noise else []
     needs = SiteNeeds()
     if (unmasked or noiseless) and not _has_quorum(wanted, {*unmasked, *noiseless}):
         rate = (defaults and defaults.sampling_rate) or SAMPLING_RATE

@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.checks.run_options import OPTIONS, RUN, RunOptions
 from edgetrain.cli.numbers import share
-from edgetrain.sdk.data.options import READING, DataOptions
+from edgetrain.sdk.data.options import MEASURING, READING, DataOptions
 from edgetrain.support.options import flag, option_of
 
 Command = Callable[..., None]
@@ -40,6 +40,11 @@ def with_data_options(command: Command) -> Command:
 def with_reading_options(command: Command) -> Command:
     """Do the same with only the options that say how a table's file is read."""
     return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in READING}, DataOptions)
+
+
+def with_measuring_options(command: Command) -> Command:
+    """Do the same with the options that name labelled files for an existing model."""
+    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in MEASURING}, DataOptions)
 
 
 def with_run_options(*names: str) -> Callable[[Command], Command]:

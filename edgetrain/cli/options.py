@@ -8,6 +8,7 @@ import typer
 
 from edgetrain.deployment.naming import STACK_VARIABLE
 from edgetrain.sdk.cloud.clouds import CLOUD_VARIABLE, DATA_DIR_VARIABLE
+from edgetrain.text.paths import from_home
 
 
 class CloudName(StrEnum):
@@ -79,3 +80,20 @@ Cores = Annotated[
         min=1, metavar="N", help="Train and evaluate on at most this many cores (default: all).", show_default=False
     ),
 ]
+
+
+ModelArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="MODEL",
+        help="A task's name or file, or the folder of `models download` or `simulate --out`.",
+        show_default=False,
+    ),
+]
+
+
+def is_model_folder(model: str) -> bool:
+    """Return whether a `ModelArgument` is a folder. A task may have the name of a folder with its data."""
+    folder = from_home(model)
+    has_model = any((folder / name).exists() for name in ("model.tflite", "task.json")) or (folder / "models").is_dir()
+    return folder.is_dir() and ("/" in model or has_model)

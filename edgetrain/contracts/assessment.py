@@ -7,7 +7,7 @@ from pydantic import Field
 from edgetrain.contracts.base import Contract, optional
 
 #: Who holds the test examples.
-TestedBy = Literal["cloud", "devices", "sites"]
+TestedBy = Literal["cloud", "devices", "sites", "files"]
 #: The most classes of a confusion matrix; and the most classes or numbers in a version's lineage, which every device downloads.
 MAX_CONFUSED_CLASSES: Final = 20
 MAX_PUBLISHED_ROWS: Final = 30

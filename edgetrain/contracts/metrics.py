@@ -78,6 +78,8 @@ ABOUT_MEANS: Final = (
     "Those of a trainer's `metrics` that are means of the clients' own values. For an F1 score or an AUC, such a mean differs from "
     "the value for all test examples together."
 )
+#: The entry of a version's lineage that is set if its metrics are of half the test set, because the other half chose its round.
+TEST_PART: Final = "test_part"
 CONSTANT_AP50: Final = "constant_ap50"
 #: Scores that a model is compared with. They are stored among its metrics.
 BASELINES: Final = {CONSTANT_AP50: Metric("AP50 of a constant box", is_share=True)}

@@ -13,7 +13,7 @@ QUALITY: Final = "quality"
 #: The same for the `Assessment` of any other model.
 ASSESSMENT: Final = "assessment"
 #: Where a score threshold comes from.
-ChosenOn = Literal["validation", "test", "base", "nothing"]
+ChosenOn = Literal["validation", "test", "base", "nothing", "version"]
 #: Why a model was not measured on its training images.
 Unmeasured = Literal["remote", "private", "earlier"]
 

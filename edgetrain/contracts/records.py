@@ -136,6 +136,11 @@ class RunRecord(Contract):
     examples: int | None = optional()
     #: True if the run asks its devices for metrics (`RunInput.asks_devices`).
     devices_report: bool = Field(default=False, exclude_if=lambda asks: not asks)
+    base_metrics: dict[str, float] | None = optional(
+        "Without rounds: those with which the measured version was published."
+    )
+    #: True if half of the test set chooses the best round, and the other half gives the metrics.
+    divides_test_set: bool = Field(default=False, exclude_if=lambda divides: not divides)
 
     @property
     def is_reported(self) -> bool:
@@ -388,6 +393,14 @@ class RoundCost(PricedFunctions):
         return budget is None or self.run_dollars + factor * self.round_dollars <= budget
 
 
+class BestRound(Contract):
+    """The round with the best `value` of the task's first metric on the validation examples."""
+
+    round: RoundNumber
+    metric: str
+    value: float
+
+
 class EvaluatedRound(Contract):
     """`evaluated.json`: the closed round with its metrics on the test set, and on clients' own test data.
 
@@ -406,6 +419,7 @@ class EvaluatedRound(Contract):
     statistics: ModelPointer | None = Field(default=None, exclude_if=lambda pointer: pointer is None)
     min_score: float | None = Field(default=None, exclude_if=lambda score: score is None)
     doubt_score: float | None = optional()
+    best: BestRound | None = optional("With `keep` `best`: the best round until this one.")
     #: True if sites or devices will report this model's metrics (`ReportedRound`).
     is_reported: bool = Field(default=False, exclude_if=lambda is_reported: not is_reported)
 
@@ -416,6 +430,8 @@ class ReportedRound(Contract):
     `metrics` are those of all `examples` of these `sites` or `devices` together. If there are none, `why` has the reason. `left_out` says
     by client why its tally is not in the sum. `clients` are the sites that also share their own metrics.
     `min_score` and `doubt_score` are a detector's thresholds, chosen on the same examples.
+
+    A run without rounds has its results in this record, also those on the imported test set; `min_score` is then the version's.
     """
 
     round: RoundNumber

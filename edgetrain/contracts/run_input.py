@@ -245,7 +245,9 @@ class RunInput(Contract):
     """The input of a run. Only `task` is required."""
 
     task: Identifier
-    rounds: int = Field(default=10, ge=1, le=limits.MAX_ROUNDS)
+    rounds: int = Field(
+        default=10, ge=0, le=limits.MAX_ROUNDS, description="With 0, the run only measures `base_version`."
+    )
     clients_per_round: int = Field(default=10, ge=1, le=limits.MAX_COHORT)
     cohort: CohortSizes | None = Field(
         default=None, description="Instead of `clients_per_round`, if devices also take part."
@@ -310,6 +312,11 @@ class RunInput(Contract):
     base_version: int | None = Field(
         default=None, ge=1, description="Start from the weights of this published version."
     )
+    keep: Literal["last", "best"] = Field(
+        default="last",
+        exclude_if=lambda keep: keep == "last",
+        description="The round to publish: the `last`, or the `best` on validation examples (docs/runs.md#keep-the-best-round).",
+    )
     promote: bool = Field(
         default=False,
         exclude_if=lambda wanted: not wanted,
@@ -362,6 +369,11 @@ class RunInput(Contract):
             object.__setattr__(self, name, value)  # the instance is frozen, but not yet complete
 
     @property
+    def is_evaluation(self) -> bool:
+        """Return whether the run only measures its base version."""
+        return self.rounds == 0
+
+    @property
     def may_end_early(self) -> bool:
         """Return whether a target or a budget can end the run before its last round."""
         return self.target is not None or self.budget_dollars is not None
@@ -391,7 +403,7 @@ class RunInput(Contract):
 
     def defaults_for(self, spec: TaskSpec, index: DataIndex) -> RunDefaults | None:
         """Return the task's own defaults for this run on these data, if it has any."""
-        if spec.run_defaults is None:
+        if spec.run_defaults is None or self.is_evaluation:
             return None
         per_round = self.fitted_to(len(index.clients)).clients_per_round
         sizes = [client.num_examples for client in index.clients]
@@ -419,7 +431,9 @@ class RunInput(Contract):
         """Return whether devices are asked for metrics. No epsilon covers those, so a private run does not ask."""
         if self.sites or not self.devices or self.privacy is not None or self.example_privacy is not None:
             return False
-        return not cloud_measures if self.device_metrics is None else self.device_metrics
+        if self.device_metrics is None:
+            return self.is_evaluation or not cloud_measures
+        return self.device_metrics
 
     @property
     def functions(self) -> int:

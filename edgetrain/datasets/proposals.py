@@ -52,6 +52,10 @@ ROUNDS: Final = 30
 SEEN: Final = 16
 LINE: Final = 120
 INDENT: Final = 4
+#: If one class has this share of the rows, the others are rare: always answering it would look like a good model.
+USUAL_SHARE: Final = 0.9
+#: A class with fewer rows, which may be a typo, is weighted as if it had this many.
+MIN_WEIGHTED_ROWS: Final = 10
 OF_CLIENTS: Final = TaskOrigin(kind="clients")
 
 
@@ -90,7 +94,7 @@ from edgetrain.tables import {kinds}
 {column}{_listed("labels", [*map(_quoted, learned)], "()")}
 columns = Columns(
 {listed})
-{settings}
+{_rare_classes_source(survey)}{settings}
 
 
 def model():
@@ -114,8 +118,29 @@ def reasons_of(survey: TableSurvey, *, can_learn: bool, can_keep: bool) -> list[
     return [
         f"The label column is {survey.label}{column}.",
         f"It contains {what}, because {survey.why}{learn}.",
+        *[
+            f"{max(survey.counts, default=0):,} of {survey.rows:,} rows have one class, so the rare ones get more weight, and the first "
+            "metric is the balanced accuracy. For fewer false alarms, lower their `class_weight`."
+        ]
+        * has_rare_classes(survey),
         *(f"The column {name} is left out, because {reason}{keep}." for name, reason in survey.left_out.items()),
     ]
+
+
+def has_rare_classes(survey: TableSurvey) -> bool:
+    """Return whether nearly all rows have the same class."""
+    return bool(survey.counts) and max(survey.counts) >= USUAL_SHARE * sum(survey.counts)
+
+
+def _rare_classes_source(survey: TableSurvey) -> str:
+    """Return the lines that give each class the same total weight, if some are rare. A client may have none of their rows."""
+    if not has_rare_classes(survey):
+        return ""
+    weights = (sum(survey.counts) / len(survey.counts) / max(count, MIN_WEIGHTED_ROWS) for count in survey.counts)
+    entries = [
+        f"{_quoted(name)}: {float(f'{weight:.3g}')!r}" for name, weight in zip(survey.classes, weights, strict=True)
+    ]
+    return f'{_listed("class_weight", entries, "{}")}\nmetrics = ("balanced_accuracy", "accuracy")\n'
 
 
 def small_image_task_source(

@@ -92,6 +92,8 @@ class ClientSource(ABC):
     earlier_version: tuple[int, str] | None = None
     #: Why the task has its model, if the data had a part in that. Known after `fit`.
     model_reason: str = ""
+    #: The options of `edgetrain data import` that give this source, with placeholders for paths.
+    import_options: tuple[str, ...] = ()
 
     def fit(self, task: Task, model: str | None = None) -> Task:
         """Return the task as these data and the chosen model define it. From now on the parts have this task's format."""

@@ -12,12 +12,13 @@ POOR: Final = 0.5
 FITTED: Final = 0.75
 #: The built-in task, and its largest model.
 TASK, LARGEST = "detection", "mobilenet-large"
-TESTED_BY: Final = {"cloud": "", "devices": " of devices", "sites": " of sites"}
+TESTED_BY: Final = {"files": "", "cloud": "", "devices": " of devices", "sites": " of sites"}
 CHOSEN_ON: Final = {
     "validation": "the threshold was chosen on other images",
     "test": "the threshold was chosen on the same images, so this is a little optimistic",
     "base": "the threshold is that of the base version",
     "nothing": "the threshold is the default",
+    "version": "the threshold is the version's own",
 }
 UNMEASURED: Final[Mapping[Unmeasured, str]] = {
     "remote": "they stay on devices or at sites",

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from edgetrain.checks.validation import may_keep_best
 from edgetrain.contracts import (
     DataIndex,
     PrivacyCondition,
@@ -11,6 +12,7 @@ from edgetrain.contracts import (
     RunRow,
     TaskSpec,
 )
+from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.quality import RunQuality, Verdict
 from edgetrain.history.rounds import RoundInProgress, RoundSummary
 from edgetrain.judging.verdicts import add_history, verdict_of
@@ -89,6 +91,10 @@ class RunFacts:
     conditions: tuple[PrivacyCondition, ...] = ()
     #: Once its last round is measured.
     quality: RunQuality | None = None
+    #: The round whose model is published, if validation examples have chosen it.
+    best_round: int | None = None
+    #: The results of a run without rounds.
+    evaluation: Evaluation | None = None
 
     @property
     def run_id(self) -> str:
@@ -110,8 +116,8 @@ class RunFacts:
 
     @property
     def last(self) -> RoundFacts | None:
-        """Return the last evaluated round."""
-        return next((round_ for round_ in reversed(self.rounds) if round_.metrics), None)
+        """Return the last evaluated round, or the best one if the run has published that."""
+        return next((round_ for round_ in reversed(self.rounds[: self.best_round]) if round_.metrics), None)
 
     @property
     def client_means(self) -> tuple[str, ...]:
@@ -121,6 +127,8 @@ class RunFacts:
     @property
     def verdict(self) -> Verdict | None:
         """Return how good its model is, once the run has succeeded."""
+        if self.evaluation is not None:
+            return self.evaluation.verdict
         if self.last is None or self.row.status != "SUCCEEDED":
             return None
         quality = None if self.quality is None else self.quality.quality
@@ -129,7 +137,9 @@ class RunFacts:
             last.metrics, quality, is_federated=True, is_private=is_private, deviation=last.metrics_deviation
         )
         history = [round_.metrics for round_ in self.rounds[: last.number]]
-        return add_history(verdict, history, last.spread, may_keep_best=False)
+        later = None if self.best_round is None else len(self.rounds) - self.best_round
+        can_choose = may_keep_best(self.record, self.data, self.spec)
+        return add_history(verdict, history, last.spread, may_keep_best=can_choose, later_rounds=later)
 
     @property
     def refused(self) -> tuple[Refusal, ...]:

@@ -10,19 +10,23 @@ from edgetrain import keys
 from edgetrain.contracts import (
     ClosedRound,
     Cohort,
+    EvaluatedRound,
     Receipt,
     Refusal,
+    ReportedRound,
     RunRecord,
     SealedRound,
     TaskSpec,
     UpdateEntry,
 )
+from edgetrain.contracts.evaluations import EVALUATION_ROUND, Evaluation
 from edgetrain.contracts.quality import RunQuality
 from edgetrain.contracts.records import is_remote
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.schedules import client_rate, server_rate
 from edgetrain.history.facts import Participation, RoundFacts, RunFacts
 from edgetrain.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
+from edgetrain.judging.evaluations import describe_run_evaluation
 from edgetrain.stores.base import ObjectStore, find_record, read_digested, read_record
 from edgetrain.stores.fleet.tickets import TicketStore
 from edgetrain.stores.run_history import RunState, read_index_of, read_run_record
@@ -71,21 +75,25 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
         rounds.append(read.facts)
         _add(participation, read)
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
-    manifest = keys.MANIFEST_FILE
+    spec, manifest, best = read_record(stores.models, spec_key, TaskSpec), keys.MANIFEST_FILE, None
+    if record.input.keep == "best" and row.status == "SUCCEEDED":
+        best = read_record(stores.runs, keys.evaluated_round(run_id, row.rounds_done), EvaluatedRound).best
     return RunFacts(
         row=row,
         status=row.status,
         error=row.error,
         cause=row.cause,
         record=record,
-        spec=read_record(stores.models, spec_key, TaskSpec),
+        spec=spec,
         data=read_index_of(stores.data, record),
         rounds=tuple(rounds),
         open_round=history.in_progress(run_id, len(rounds) + 1, devices=record.input.devices > 0),
         participation=participation,
         head_sha256=_head(stores.runs, run_id, len(rounds)),
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
-        quality=read_quality(stores.runs, run_id, len(rounds)),
+        quality=read_quality(stores.runs, run_id, len(rounds) if best is None else best.round),
+        best_round=None if best is None else best.round,
+        evaluation=read_evaluation(stores.runs, record, spec),
     )
 
 
@@ -97,6 +105,14 @@ def read_current_facts(stores: Stores, state: RunState) -> RunFacts:
 def read_quality(runs: ObjectStore, run_id: str, rounds: int) -> RunQuality | None:
     """Return the results of the model of a run that has ended after this many rounds, or None."""
     return find_record(runs, keys.round_quality(run_id, rounds), RunQuality) if rounds else None
+
+
+def read_evaluation(runs: ObjectStore, run: RunRecord, spec: TaskSpec) -> Evaluation | None:
+    """Return the results of a run without rounds; None for other runs, and before it has any."""
+    if not run.input.is_evaluation:
+        return None
+    reported = find_record(runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound)
+    return None if reported is None else describe_run_evaluation(run, spec, reported)
 
 
 def read_last_rounds(stores: Stores, run_id: str, most: int) -> tuple[RunRecord, list[RoundFacts]]:

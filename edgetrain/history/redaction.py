@@ -18,6 +18,7 @@ LEFT_OUT: Final = "left-out"
 #: Entries of a data set's source that are options of its import. The others are checksums and names of files.
 OPTIONS: Final = frozenset(
     {"kind", "split", "clients", "alpha", "seed", "writers", "scenes", "dataset", "hold_out", "client_column"}
+    | {"options"}
 )
 
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from edgetrain.contracts import AT_SITES, Manifest, metric_of
-from edgetrain.contracts.metrics import BASELINES, main_metric
+from edgetrain.contracts.metrics import BASELINES, TEST_PART, main_metric
 from edgetrain.contracts.quality import Comparison
 from edgetrain.judging.verdicts import is_private, read_quality_of, verdict_on
 from edgetrain.text.figures import format_apart, name_metric
@@ -12,6 +12,7 @@ from edgetrain.text.figures import format_apart, name_metric
 Metrics = Mapping[str, float]
 #: Tolerance for rounding errors: 0.95 - 0.94 is slightly more than 0.01.
 ROUNDING: Final = 1e-9
+REMEDY: Final = "; `edgetrain evaluate` with both versions uses the same ones"
 
 
 def is_worse(metric: str, new: float, old: float, margin: float = 0) -> bool:
@@ -48,17 +49,20 @@ def find_test_data(manifest: Manifest) -> str | None:
         is_in_cloud = not manifest.has_trainer and not is_private(manifest) and "sites" not in manifest.lineage
     else:
         is_in_cloud = quality.tested_by == "cloud"
-    return dataset if is_in_cloud and manifest.metrics and dataset != AT_SITES else None
+    if not is_in_cloud or not manifest.metrics or dataset in (None, AT_SITES):
+        return None
+    return str(dataset)
 
 
 def compare_versions(new: Manifest, old: Manifest) -> Comparison:
     """Compare two versions by the metrics with which they were published."""
     is_same_data = find_test_data(new) is not None and find_test_data(new) == find_test_data(old)
+    is_same_data &= new.lineage.get(TEST_PART) == old.lineage.get(TEST_PART)
     return compare_metrics(new.version, new.metrics, old.version, old.metrics, is_same_data=is_same_data)
 
 
 def compare_metrics(
-    version: int, metrics: Metrics, other: int, other_metrics: Metrics, *, is_same_data: bool
+    version: int, metrics: Metrics, other: int, other_metrics: Metrics, *, is_same_data: bool, remedy: str = REMEDY
 ) -> Comparison:
     """Compare a version with another one by the first of its metrics that both have; by the loss if they share no other."""
     shared = [name for name in metrics if name in other_metrics and name not in BASELINES]
@@ -78,10 +82,7 @@ def compare_metrics(
     scores = f"{relation} version {other}: its {name_metric(metric)} is {shown}, compared with {other_shown}"
     summary = f"Version {version} is {scores} on the same test examples."
     if not is_same_data:
-        summary = (
-            f"Version {version} seems {scores}. They may have been measured on different examples; `edgetrain evaluate` with both "
-            "versions uses the same ones."
-        )
+        summary = f"Version {version} seems {scores}. They may have been measured on different examples{remedy}."
     return Comparison(
         version=version,
         other_version=other,

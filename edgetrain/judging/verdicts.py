@@ -65,18 +65,23 @@ def add_history(
     spread: Mapping[str, MetricSpread],
     *,
     may_keep_best: bool,
+    later_rounds: int | None = None,
 ) -> Verdict | None:
     """Add what a run's records show: its weakest client, and a round that was clearly better than the last.
 
     `history` has the metrics of the rounds from the first to the published one, and `spread` that one's metrics over the clients.
+    `later_rounds` is set if validation examples have chosen the published round, and counts the rounds after it.
     """
     if verdict is None or not history or not history[-1]:
         return verdict
-    metric, remarks = main_metric(history[-1]), list[str]()
+    metric, remarks = main_metric(history[-1]), [*verdict.remarks]
     if (among := spread.get(metric)) is not None and among.clients > 1:
         remarks.append(
             f"The weakest of {among.clients:,} clients is {among.worst_client}, with {format_metric(metric, among.worst)}."
         )
+    if later_rounds is not None:
+        chosen = f"This is round {len(history)} of {len(history) + later_rounds}, the best on the validation examples."
+        return verdict.model_copy(update={"remarks": (*remarks, chosen)})
     facts, last = metric_of(metric), history[-1][metric]
     gain, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
     best = history[number - 1][metric]

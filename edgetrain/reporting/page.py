@@ -17,6 +17,7 @@ from edgetrain.reporting.costs import bytes_out_of_clients, cost_of
 from edgetrain.reporting.devices import device_metrics
 from edgetrain.reporting.markup import Markup, element
 from edgetrain.reporting.privacy import drawn_clients, privacy
+from edgetrain.reporting.reproduce import evaluate_command
 from edgetrain.reporting.sites import sites
 from edgetrain.reporting.style import STYLE, policy
 
@@ -43,6 +44,8 @@ GOOD, BAD, ODD = "good", "bad", "odd"
 def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
     """Return the file's text. All names and texts from outside are escaped. `pictures` are PNGs of the worst examples."""
     facts = redact_run(facts)
+    if facts.record.input.is_evaluation:
+        return _report_evaluation(facts)
     cost, is_plain = cost_of(facts), not facts.is_private
     body = [
         verdict.how_good(facts.verdict),
@@ -72,6 +75,37 @@ def report(facts: RunFacts, pictures: Mapping[int, bytes] | None = None) -> str:
         figures(_figures(facts, cost.dollars)),
     ]
     return document(f"Run {facts.run_id}", heading, present, body, has_pictures=bool(pictures))
+
+
+def _report_evaluation(facts: RunFacts) -> str:
+    """Return the report of a run without rounds."""
+    given, found = facts.record.input, facts.evaluation
+    where = f"on {numbers.counted(given.devices, 'device')}" if given.devices else "on the imported test set"
+    where = f"at {', '.join(given.sites)}" if given.sites else where
+    started = facts.record.created_at[:19].replace("T", " ")
+    heading = [
+        element("h1", f"Run {facts.run_id}"),
+        element(
+            "p",
+            f"{facts.spec.title}: version {given.base_version}, measured {where}, started {started} UTC",
+            class_="lead",
+        ),
+        element("ul", badges(facts), class_="badges"),
+        _failure(facts),
+        verdict.warning(facts.verdict),
+    ]
+    if found is not None:
+        noise = noise_words(found.metrics_deviation)
+        heading += [
+            figures(
+                (heading_of(name, facts.client_means), numbers.metric(name, found.metrics[name]), noise)
+                for name in numbers.metrics_in([found.metrics])
+            ),
+            *(element("p", f"{note}.", class_="note") for note in found.notes),
+        ]
+    again = sections.section("again", "Measure again", work.command(evaluate_command(given)))
+    contents = {"verdict": verdict.TITLE, "again": "Measure again"} if found else {"again": "Measure again"}
+    return document(f"Run {facts.run_id}", heading, contents, [verdict.how_good(facts.verdict), again])
 
 
 def _pictures(facts: RunFacts, files: Mapping[int, bytes] | None) -> Markup | None:

@@ -5,7 +5,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any, Final
 
-from edgetrain.checks.data_and_program import import_command
+from edgetrain.checks.data_and_program import IMPORT_OPTIONS, import_command
 from edgetrain.checks.run_options import FLAGS
 from edgetrain.contracts import AT_SITES, DataIndex, RunDefaults, RunInput, StrategySettings
 from edgetrain.reporting.numbers import exact
@@ -51,6 +51,16 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
     return f"{shlex.join([*words, '--input', '-'])} <<< {shlex.quote(document)}"
 
 
+def evaluate_command(run_input: RunInput) -> str:
+    """Return the command that measures what a run without rounds has measured."""
+    words = ["edgetrain", "evaluate", run_input.task, "--version", str(run_input.base_version)]
+    if run_input.sites:
+        words += ["--sites", ",".join(run_input.sites)]
+    elif run_input.devices:
+        words += ["--devices", str(run_input.devices)]
+    return shlex.join(words + ["--secure-aggregation"] * run_input.secure_aggregation)
+
+
 def simulate_command(run_input: RunInput, defaults: RunDefaults | None, data: DataIndex, file: str) -> str:
     """Return the command that simulates a run of the trainer in this `file` on its clients' folders, with placeholders for them."""
     words = ["edgetrain", "simulate", "--task", file, "--data", "DIR", *(["--test", "DIR"] if data.test.size else [])]
@@ -66,7 +76,9 @@ def import_commands(data: DataIndex, model: str | None = None) -> tuple[str, ...
     source = data.source
     words = ["edgetrain", "data", "import", "--task", data.task]
     kind = source.get("kind")
-    if "scenes" in source:
+    if IMPORT_OPTIONS in source:
+        words += source[IMPORT_OPTIONS]
+    elif "scenes" in source:
         words += ["--generate", str(source.get("scenes")), "--seed", str(source.get("seed"))]
     elif kind == "generated":
         held = source.get("hold_out") or {}

@@ -37,7 +37,9 @@ from edgetrain.federated.privacy.origins import has_public_test, measured_client
 from edgetrain.federated.strategies.client_sides import client_side_of
 from edgetrain.history.redaction import public_result
 from edgetrain.history.rounds import FinishedRound, RunHistory
+from edgetrain.rounds.best_round import CHOOSING, REPORTING, choose_best
 from edgetrain.rounds.budget import cost_of_round
+from edgetrain.rounds.evaluate_version import evaluate_version
 from edgetrain.rounds.position import position
 from edgetrain.rounds.reported_metrics import record_reported
 from edgetrain.rounds.run_quality import read_published_weights, record_quality
@@ -89,6 +91,9 @@ def evaluate_model(
         ModelDiverged: a metric is NaN or infinite.
     """
     run = read_run_record(stores.runs, request.run_id)
+    if run.input.is_evaluation:
+        evaluate_version(stores, programs, run, request)
+        return position(stores, run, stores.state_table.run(run.run_id))
     record_reported(stores, run, request)
     key = keys.evaluated_round(run.run_id, request.round)
     try:
@@ -102,7 +107,7 @@ def evaluate_model(
     # A later repetition gives the same answer as the first attempt.
     position_after = position(stores, run, row.model_copy(update={"rounds_done": request.round}))
     if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
-        _finish(stores, sessions, programs, run, request.round, measure)
+        _finish(stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure)
     due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
     return position_after.model_copy(update={"hand_over": due})
 
@@ -132,7 +137,7 @@ def _finish(
     number: int,
     measure: Measure | None,
 ) -> None:
-    """Record how good the run's last model is, once."""
+    """Record how good the model of the round that the run publishes is, once."""
     key = keys.round_quality(run.run_id, number)
     if stores.runs.find(key) is not None:
         return
@@ -153,7 +158,7 @@ def _finish(
         elif program.spec.reads_own_data and not has_public_test(index):
             assessment = assess_tally(program.spec, _sum_tallies(sessions, programs, run, index, last.closed, measure))
         else:
-            x, y = _decoded(program, read_test_set(stores, index.test))
+            x, y = _read_test_examples(stores, program, run, index)
             assessment = assess_on(
                 program, read_published_weights(stores, last), after_round(x, number), y, last.metrics
             )
@@ -161,6 +166,11 @@ def _finish(
         assessment = Assessment(**assessment.model_dump(include={"metric", "examples", "tested_by"}))
     if assessment is not None:
         shown = assessment.model_copy(update={"worst": ()}) if run.is_protected else assessment
+        if run.divides_test_set:  # the rows are numbered as in the whole test set
+            rows = range(index.test_examples)[REPORTING]
+            shown = shown.model_copy(
+                update={"worst": tuple(one.model_copy(update={"row": rows[one.row]}) for one in shown.worst)}
+            )
         write_record(stores.runs, key, RunQuality(quality=shown))
 
 
@@ -208,14 +218,23 @@ def _evaluate(
     elif program.spec.reads_own_data and not has_public_test(index):  # each client measures, as a site does
         metrics = metrics_of(program.spec, _sum_tallies(sessions, programs, run, index, closed, measure))
     else:
-        examples = _decoded(program, read_test_set(stores, index.test))
+        examples = _read_test_examples(stores, program, run, index)
         statistics = _keep_statistics(stores.runs, run, number, program, _adapted(run, program, model, examples))
         if statistics is not None:
             model |= weights.views(read_verified(stores.runs, statistics.key, statistics.sha256))
         metrics = metrics_on(program, model, after_round(examples[0], number), examples[1])
         if program.spec.kind == "detection":
             metrics |= constant_metrics(examples[1][program.spec.y[0].name], program.spec.labels)
-    chosen = _thresholds(stores.data, program, run, index, model) if _may_be_last(run, number) else None
+    best = None
+    if run.input.keep == "best":
+        best = choose_best(
+            stores.runs,
+            run,
+            number,
+            metrics_on(program, model, *_read_validation(stores, program, index), only_defined=True),
+        )
+    may_be_published = _may_be_last(run, number) if best is None else best.round == number
+    chosen = _thresholds(stores.data, program, run, index, model) if may_be_published else None
     min_score, doubt_score = chosen or (None, None)
     evaluated_at = clock()
     return EvaluatedRound(
@@ -229,6 +248,7 @@ def _evaluate(
         statistics=statistics,
         min_score=min_score,
         doubt_score=doubt_score,
+        best=best,
         is_reported=run.is_reported,
     )
 
@@ -334,6 +354,24 @@ def _thresholds(
         return None
     x, y = _examples(data, program, index.validation.key, index.validation.sha256)
     return thresholds_for(program.spec, program.infer(model, as_array(x)), y[program.spec.y[0].name])
+
+
+def _read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:
+    """Read the examples whose metrics the run reports."""
+    examples = _decoded(program, read_test_set(stores, index.test))
+    return _select_rows(examples, REPORTING) if run.divides_test_set else examples
+
+
+def _read_validation(stores: RoundStores, program: Program, index: DataIndex) -> Examples:
+    """Read the examples that choose the best round."""
+    if index.validation is not None:
+        return _examples(stores.data, program, index.validation.key, index.validation.sha256)
+    return _select_rows(_decoded(program, read_test_set(stores, index.test)), CHOOSING)
+
+
+def _select_rows(examples: Examples, rows: slice) -> Examples:
+    x, y = examples
+    return np.ascontiguousarray(as_array(x)[rows]), {name: np.ascontiguousarray(y[name][rows]) for name in y}
 
 
 def _examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:

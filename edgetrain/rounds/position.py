@@ -1,7 +1,8 @@
 """Where a run stands: its next round, if it has one."""
 
 from edgetrain import keys
-from edgetrain.contracts import EvaluatedRound, ReportedRound, RunPosition, RunRecord, RunRow
+from edgetrain.contracts import EvaluatedRound, LastEvaluation, ReportedRound, RunPosition, RunRecord, RunRow
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.rounds.participants import awaited_in
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import read_record
@@ -10,6 +11,9 @@ from edgetrain.stores.base import read_record
 def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
     """Return the round with which the run continues. A finished round without a row in the state table is repeated, from its records."""
     rounds_done = row.rounds_done
+    if record.input.is_evaluation:
+        asked = LastEvaluation(round=EVALUATION_ROUND, seconds=record.input.device_wait_seconds)
+        return RunPosition(run_id=record.run_id, next_round=EVALUATION_ROUND, more_rounds=False, last_evaluation=asked)
     more = rounds_done < row.rounds
     if more and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)

@@ -17,10 +17,10 @@ from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.judging.comparison import decide_promotion, warn_about
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.prediction.versions import needed_files
-from edgetrain.rounds.live_comparison import fetched, find_live, measure_both
 from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.stores.base import parse_record, read_record
 from edgetrain.stores.central.promotions import Promotions
+from edgetrain.stores.live_comparison import fetched, find_live, measure_both
 from edgetrain.stores.run_history import read_run_record
 
 

@@ -1,4 +1,4 @@
-"""PublishModel: publish the run's last global model as a version in the registry."""
+"""PublishModel: publish the run's last or best global model as a version in the registry."""
 
 import hashlib
 import time
@@ -15,13 +15,15 @@ from edgetrain.contracts import (
     PublishedModel,
     PublishModelRequest,
     ReportedRound,
+    RowResult,
     RunRecord,
     RunRow,
     TaskSpec,
 )
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.detectors import DOUBT_SCORE
-from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
 from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.privacy.example_origins import example_lineage
@@ -29,6 +31,7 @@ from edgetrain.federated.privacy.origins import redacted_lineage
 from edgetrain.federated.templates import frozen_with
 from edgetrain.federated.weights import encode, views
 from edgetrain.prediction.made_up_inputs import self_test_of
+from edgetrain.rounds.best_round import read_kept_round
 from edgetrain.rounds.run_thresholds import base_thresholds
 from edgetrain.rounds.shared import Clock, RoundStores, require_privacy
 from edgetrain.stores.base import find_record, parse_record, read_record, read_verified, write_record
@@ -43,10 +46,11 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     """
     run = read_run_record(stores.runs, request.run_id)
     row = stores.state_table.run(run.run_id)
-    last = read_record(stores.runs, keys.evaluated_round(run.run_id, row.rounds_done), EvaluatedRound)
+    if run.input.base_version is not None and run.input.is_evaluation:
+        return _end_evaluation(stores, run, run.input.base_version)
+    last = read_kept_round(stores.runs, run, row.rounds_done)
     # A completed run that got more rounds publishes again.
-    again = last.closed.round > run.input.rounds
-    owner = f"{run.run_id}@{last.closed.round}" if again else run.run_id
+    owner = f"{run.run_id}@{row.rounds_done}" if row.rounds_done > run.input.rounds else run.run_id
     require_privacy(stores, run.input)
     reported = _reported(stores, run, last)
     min_score, doubt_score = _thresholds(stores, run, reported if last.min_score is None else last)
@@ -72,6 +76,16 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     stores.measures.add("PublishModelPublished")
     promote = run.input.promote and row.promotion is None
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key, promote=promote)
+
+
+def _end_evaluation(stores: RoundStores, run: RunRecord, version: int) -> PublishedModel:
+    """End a run without rounds. The reply names the version that it has measured."""
+    metrics = read_record(stores.runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound).metrics
+    result = RowResult(round=EVALUATION_ROUND, metric=main_metric(metrics), value=metrics.get(main_metric(metrics)))
+    ended = {"status": "SUCCEEDED", "result": result, "error": None, "cause": None}
+    stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended))
+    key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
+    return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 
 
 def _with_version(row: RunRow, version: int, promote: bool) -> RunRow:
@@ -166,6 +180,8 @@ def _lineage(
         **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
         **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
         **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
+        **({"keep": run.input.keep} if run.input.keep == "best" else {}),
+        **({TEST_PART: "half"} if run.divides_test_set else {}),
         **lineage_of(quality),
     }
     if privacy is None:

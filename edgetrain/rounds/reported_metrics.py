@@ -10,7 +10,7 @@ from edgetrain.federated.sums.tallies import Summed, sum_of
 from edgetrain.rounds.participants import awaited_in
 from edgetrain.rounds.participants.base import Reports
 from edgetrain.rounds.participants.measuring import wants_metrics
-from edgetrain.rounds.run_thresholds import threshold_of
+from edgetrain.rounds.run_thresholds import read_version_threshold, threshold_of
 from edgetrain.rounds.shared import RoundStores, read_spec
 from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of
 from edgetrain.runtime.metrics.noisy_tallies import has_noise, noisy_accuracy_of
@@ -32,10 +32,12 @@ def record_reported(stores: RoundStores, run: RunRecord, request: RoundRequest) 
     number = request.round if request.is_last else request.round - 1
     key = keys.reported_round(run.run_id, number)
     if wants_metrics(run, request.round, request.work) and stores.runs.find(key) is None:
-        write_record(stores.runs, key, _reported(stores, run, number, awaited_in(run).reports(stores, request)))
+        write_record(stores.runs, key, sum_reports(stores, run, request))
 
 
-def _reported(stores: RoundStores, run: RunRecord, number: int, reports: Reports) -> ReportedRound:
+def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
+    """Return the metrics of all tallies that clients have sent in this round or evaluation."""
+    number, reports = request.round if request.is_last else request.round - 1, awaited_in(run).reports(stores, request)
     spec = read_spec(stores, run.task, run.program_id)
     of_devices = not run.input.sites
     size = tally_size(spec, constant_box=of_devices)
@@ -59,6 +61,8 @@ def _reported(stores: RoundStores, run: RunRecord, number: int, reports: Reports
     min_score, doubt_score = thresholds or (None, None)
     findings, assessment = None, None
     if total is not None and spec.kind == "detection" and reports.terms.work == "evaluate":
+        if run.input.is_evaluation:
+            min_score, doubt_score = read_version_threshold(stores.models, run), None
         published, _ = threshold_of(stores.models, run, min_score, "test")
         findings = findings_at(spec, total, published, constant_box=of_devices)
     elif total is not None and exact and reports.terms.work == "evaluate":

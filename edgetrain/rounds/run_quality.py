@@ -13,6 +13,7 @@ from edgetrain.detection.detections import Detection
 from edgetrain.detection.findings import TRAINING_SAMPLE, findings_in, spread_rows, worst_pictures
 from edgetrain.federated import weights
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
+from edgetrain.rounds.best_round import REPORTING
 from edgetrain.rounds.run_thresholds import threshold_of
 from edgetrain.rounds.shared import ClientSessions, RoundStores, read_run_index, read_test_set
 from edgetrain.runtime.metrics.evaluation import detections_in
@@ -21,6 +22,7 @@ from edgetrain.stores.base import find_record, read_record, read_verified, write
 
 #: The most clients whose training images are read.
 SAMPLED_CLIENTS: Final = 10
+ALL: Final = slice(None)
 #: The detections in some images, and their objects.
 Seen = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 
@@ -60,10 +62,10 @@ class _Model:
         self._program, self.spec, self.last = program, program.spec, last
         self._weights = read_published_weights(stores, last)
 
-    def sees(self, examples: bytes, most: int | None = None) -> Seen:
-        """Run it on the images of a file, or on at most this many of them."""
+    def sees(self, examples: bytes, most: int | None = None, part: slice = ALL) -> Seen:
+        """Run it on a `part` of the images of a file, or on at most this many of all."""
         tensors = weights.views(examples)
-        rows = slice(None) if most is None else spread_rows(len(tensors["x"]), most)
+        rows = part if most is None else spread_rows(len(tensors["x"]), most)
         answers = self._program.infer(self._weights, tensors["x"][rows])
         return detections_in(self.spec, answers), np.array(tensors[self.spec.y[0].name][rows])
 
@@ -78,12 +80,15 @@ def _in_cloud(
 ) -> RunQuality:
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = threshold_of(stores.models, run, chosen, "validation")
-    labels, seen = model.spec.labels, model.sees(read_test_set(stores, index.test))
+    labels, part = model.spec.labels, REPORTING if run.divides_test_set else ALL
+    seen = model.sees(read_test_set(stores, index.test), part=part)
     test = findings_in(*seen, labels, min_score)
     if run.is_protected:
         return RunQuality(quality=_quality(run, model.spec, min_score, chosen_on, test))
     if index.validation is not None:
         seen = model.sees(read_verified(stores.data, index.validation.key, index.validation.sha256))
+    elif run.divides_test_set:  # the images are shown by their rows in the whole test set
+        seen = model.sees(read_test_set(stores, index.test))
     trained = _training_sample(sessions, model, run, index, model.last.closed)
     training = None if trained is None else findings_in(*trained, labels, min_score)
     return RunQuality(

@@ -29,3 +29,9 @@ def base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, 
     if not isinstance(doubt_score, float):
         return None, None
     return read_record(models, detector, DetectorSpec).min_score, doubt_score
+
+
+def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
+    """Return the score threshold of the detector that a run without rounds measures."""
+    key = keys.model_file(run.task, run.input.base_version or 0, keys.DETECTOR_FILE)
+    return MIN_SCORE if models.find(key) is None else read_record(models, key, DetectorSpec).min_score

@@ -132,6 +132,8 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,
         devices_report=run_input.asks_devices(cloud_measures=bool(index.test_examples) and spec.trainer is None),
+        base_metrics=checked.base.metrics if run_input.is_evaluation and checked.base else None,
+        divides_test_set=run_input.keep == "best" and index.validation is None,
     )
 
 

@@ -24,8 +24,10 @@ if TYPE_CHECKING:
     import numpy.typing as npt
 
     from edgetrain.contracts.estimates import PlanDocument
+    from edgetrain.contracts.evaluations import EvaluationDocument
     from edgetrain.sdk.argument_types import DataLike, RowsLike, TaskLike, TestLike
     from edgetrain.sdk.cloud.connection import Connection
+    from edgetrain.sdk.data.options import DataOptions
     from edgetrain.sdk.documents import (
         BuildDocument,
         ErasedDocument,
@@ -344,6 +346,40 @@ class Deployment:
         if wanted.parsed.privacy is None and wanted.parsed.example_privacy is None:  # it has figures of the data
             note_model(federation, complete["task"], session.reporter.note)
         return Run(session, start_or_resume(federation, complete), wanted.task)
+
+    def evaluate(
+        self,
+        task: str | Path,
+        *,
+        version: int | Sequence[int] | None = None,
+        data: "str | Path | DataOptions | None" = None,
+        sites: str | Sequence[str] | None = None,
+        devices: int | None = None,
+        secure_aggregation: bool | None = None,
+        device_wait_seconds: int | None = None,
+    ) -> "EvaluationDocument":
+        """Measure a version without training it, and wait for the results (docs/evaluating.md). By default on the imported test set.
+
+        Args:
+            task: The task's name or file.
+            version: A version, or two to compare on the same examples. Default: the newest.
+            data: Labelled files of this machine: a folder, a file or `DataOptions`.
+            sites: The sites that measure it on their test sets.
+            devices: The number of devices that do.
+            secure_aggregation: Whether sites or devices mask their counts. Default: if their policies require it.
+            device_wait_seconds: How long the run waits for them.
+
+        Raises:
+            ModelNotFound: The version does not exist.
+            UsageError: The files do not fit the version, or it cannot be measured in this place.
+            QuorumNotReached: No site or device has measured it.
+        """
+        from edgetrain.sdk.runs.evaluating import evaluate_versions
+
+        where = {"sites": sites, "devices": devices, "secure_aggregation": secure_aggregation}
+        where |= {"device_wait_seconds": device_wait_seconds}
+        given = {name: value for name, value in where.items() if value is not None}
+        return evaluate_versions(self._session, task, version, data, given)
 
     def run(self, run_id: str) -> Run:
         """Return a run that was started before, in any way."""

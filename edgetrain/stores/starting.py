@@ -90,6 +90,8 @@ def resume_run(access: RunAccess, run_id: str, rounds: int | None = None) -> Sta
     if rounds is not None:
         row = find_row(access.state_table, run_id)
         has = recorded.rounds if row is None else row.rounds
+        if recorded.is_evaluation:
+            raise UsageError(f"run {run_id!r} only measures a version: to train that, start a run with --base-version")
         if rounds <= has:
             raise UsageError(f"run {run_id!r} has {has} rounds: expected a larger total")
         recorded = recorded.model_copy(update={"rounds": rounds})

@@ -15,10 +15,11 @@ from edgetrain.api.runs.messages import ReportLink, RunCost, RunDetails
 from edgetrain.api.runs.report_links import link_to
 from edgetrain.api.runs.watched_rounds import AT_ONCE, READING_SECONDS
 from edgetrain.contracts import Manifest, RunRecord, RunRow, TaskSpec
+from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.quality import Verdict
 from edgetrain.errors import RequestRefused
 from edgetrain.history.facts import CountedRound
-from edgetrain.history.reading import Stores, read_round
+from edgetrain.history.reading import Stores, read_evaluation, read_round
 from edgetrain.history.redaction import redact_round
 from edgetrain.judging.verdicts import verdict_on
 from edgetrain.reporting import prices
@@ -67,6 +68,7 @@ def get_run_details(
     row = find_row(stores.state_table, run_id) or first_row(run)  # StartRun writes the row after the record
     spec = read_record(stores.models, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     given = run.input.model_copy(update={"rounds": row.rounds})
+    evaluation = read_evaluation(stores.runs, run, spec)
     model_bytes = spec.exchanged(run.client).model_bytes
     return fresh(
         RunDetails(
@@ -78,7 +80,7 @@ def get_run_details(
             site_count=len(given.sites),
             cost=costs.of(run, row.rounds_done, model_bytes) if admin or given.privacy is None else None,
             report=_link(reports, row, now()) if admin else None,
-            verdict=_verdict(stores, row),
+            verdict=_verdict(stores, row) if evaluation is None else _hide_sites(evaluation, is_admin=admin),
         )
     )
 
@@ -88,6 +90,12 @@ def _verdict(stores: Stores, row: RunRow) -> Verdict | None:
         return None
     key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
     return verdict_on(read_record(stores.models, key, Manifest))
+
+
+def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:
+    """Return the verdict of a run without rounds. Only administrators learn the weakest site, and which were left out."""
+    remarks = (*evaluation.verdict.remarks, *(f"{note}." for note in evaluation.notes))
+    return evaluation.verdict.model_copy(update={"remarks": remarks if is_admin else ()})
 
 
 def _link(reports: Uploads, row: RunRow, now: float) -> ReportLink | None:

@@ -225,7 +225,10 @@ class RunDetails(Contract):
         description="That of a private run is only for administrators, and counts an update for each client that was drawn."
     )
     report: ReportLink | None = Field(description="Only for administrators, after the run has succeeded or failed.")
-    verdict: Verdict | None = Field(default=None, description="How good the published version is.")
+    verdict: Verdict | None = Field(
+        default=None,
+        description="How good the published version is, or the one that a run without rounds has measured.",
+    )
 
 
 class LaunchedRun(Contract):

@@ -97,7 +97,7 @@ class WatchedRounds:
         found, lacking = dict[str, RowResult | None](), list[tuple[str, int]]()
         for row in rows:
             done = measured_rounds(row)
-            if row.result is not None and row.result.round == done:
+            if row.result is not None and (row.result.round == done or not row.rounds):
                 found[row.run_id] = row.result
             elif done:
                 lacking.append((row.run_id, done))

@@ -8,6 +8,7 @@ import typer
 
 from edgetrain.cli import console
 from edgetrain.cli.option_tables import with_reading_options
+from edgetrain.cli.options import ModelArgument, is_model_folder
 from edgetrain.errors import UsageError
 from edgetrain.sdk.data.options import DataOptions
 from edgetrain.text.paths import from_home
@@ -19,14 +20,7 @@ if TYPE_CHECKING:
 
 @with_reading_options
 def predict(
-    model: Annotated[
-        str,
-        typer.Argument(
-            metavar="MODEL",
-            help="A task's name or file, or the folder of `models download` or `simulate --out`.",
-            show_default=False,
-        ),
-    ],
+    model: ModelArgument,
     inputs: Annotated[
         list[Path] | None,
         typer.Argument(
@@ -66,11 +60,7 @@ def predict(
     if out is not None and out.exists() and any(path.exists() and out.samefile(path) for path in paths):
         raise UsageError(f"--out {out} is the table itself: expected another file")
     rows = replace(options, csv=paths[0]) if options.given() else paths
-    is_folder = folder.is_dir() and (
-        "/" in model
-        or any((folder / name).is_file() for name in ("model.tflite", "task.json"))
-        or (folder / "models").is_dir()
-    )
+    is_folder = is_model_folder(model)
     if is_folder and version is not None:
         raise UsageError(f"--version is for a task, and {model} is a folder: leave it out")
     found = predictions.predict(folder, rows) if is_folder else deployment.models.predict(model, rows, version=version)

@@ -15,7 +15,7 @@ from edgetrain.cli.display.following import (
     personal_words,
     spent_privacy,
 )
-from edgetrain.cli.display.verdicts import note_verdict
+from edgetrain.cli.display.verdicts import note_verdict, show_evaluation
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.options import RunArgument
 from edgetrain.errors import UsageError
@@ -96,6 +96,10 @@ def resume(
 
 def _show(document: "RunDocument") -> None:
     run_input = document.input
+    rounds = [
+        ("rounds", f"{len(document.rounds)} of {max(len(document.rounds), run_input.rounds)}"),
+        ("clients per round", f"{run_input.clients_per_round}, at least {run_input.quorum}"),
+    ]
     facts = [
         ("run", document.run_id),
         ("status", document.status),
@@ -103,10 +107,9 @@ def _show(document: "RunDocument") -> None:
         ("cause", document.cause),
         ("task", run_input.task),
         ("started", document.created_at),
-        ("rounds", f"{len(document.rounds)} of {max(len(document.rounds), run_input.rounds)}"),
-        ("clients per round", f"{run_input.clients_per_round}, at least {run_input.quorum}"),
+        *([("measures", f"version {run_input.base_version}")] if run_input.is_evaluation else rounds),
         ("sites", ", ".join(run_input.sites) or None),
-        ("strategy", run_input.strategy.name),
+        ("strategy", None if run_input.is_evaluation else run_input.strategy.name),
         ("local layers", ", ".join(run_input.local_layers) or None),
         ("own models", personal_words(document)),
         ("privacy", spent_privacy(document)),
@@ -125,6 +128,8 @@ def _show(document: "RunDocument") -> None:
     if (measured := measured_words(document)) is not None:
         console.note(measured)
     note_verdict(document.model.verdict)
+    if document.evaluation is not None:
+        show_evaluation(document.evaluation)
     refused = [
         (round_.round, one.client, one.error, one.message) for round_ in document.rounds for one in round_.refused
     ]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from edgetrain.cli import console
 from edgetrain.cli.application import give_up
 from edgetrain.cli.display import scores
-from edgetrain.cli.display.verdicts import note_verdict
+from edgetrain.cli.display.verdicts import note_verdict, show_evaluation
 from edgetrain.errors import Interrupted, RunNotFound
 
 if TYPE_CHECKING:
@@ -61,6 +61,9 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
         return
     if as_json:
         console.emit(document)
+        return
+    if document.evaluation is not None:
+        show_evaluation(document.evaluation)
         return
     console.result(closing_words(document))
     note_privacy(document)

@@ -3,8 +3,11 @@
 from typing import TYPE_CHECKING, Final
 
 from edgetrain.cli import console
+from edgetrain.cli.display import scores
+from edgetrain.text.printable import shortened
 
 if TYPE_CHECKING:
+    from edgetrain.contracts.evaluations import Evaluation
     from edgetrain.contracts.quality import Verdict
 
 #: The most classes that get a line.
@@ -29,3 +32,14 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
             )
     for sentence in others:
         console.note(sentence)
+
+
+def show_evaluation(evaluation: "Evaluation") -> None:
+    """Print the results of a version that was measured without training, and their verdict."""
+    for note in evaluation.notes:
+        console.note(shortened(note))
+    model = evaluation.task + ("" if evaluation.version is None else f" version {evaluation.version}")
+    console.result(f"{model}: {scores.listed(evaluation.metrics, evaluation.metrics_deviation, ())}")
+    for client in evaluation.clients:
+        console.result(f"  {client.client}: {scores.listed(client.metrics, None, ())}")
+    note_verdict(evaluation.verdict, by_class=True)

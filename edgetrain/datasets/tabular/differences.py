@@ -13,11 +13,14 @@ from edgetrain.tables.cells import Array
 from edgetrain.tables.columns import Category, Columns, Number
 from edgetrain.tasks.base import Task
 from edgetrain.text.classes import listed
+from edgetrain.text.option_words import option
 
 #: Fewer values say nothing about a client.
 FEWEST: Final = 10
 #: The ratio of two medians that counts as tenfold: those of samples in centimetres and millimetres differ by about 10.
 TENFOLD: Final = 8
+#: A column that has one value in more than this share of a client's rows is like a flag.
+USUAL_SHARE: Final = 0.5
 #: Columns that are reported, each in a sentence.
 MOST_REPORTED: Final = 10
 
@@ -55,14 +58,25 @@ class _Numbers:
 
     ranges: list[tuple[float, float, str]] = field(default_factory=list)
     quartiles: dict[str, tuple[float, ...]] = field(default_factory=dict)
+    #: The clients at which no single value is the usual one. Elsewhere the column may be a rare flag, which a client can lack.
+    measured: set[str] = field(default_factory=set)
 
     def add(self, client: str, values: Array) -> None:
         if len(values) >= FEWEST:
             self.ranges.append((float(values.min()), float(values.max()), client))
+            if np.unique(values, return_counts=True)[1].max() <= USUAL_SHARE * len(values):
+                self.measured.add(client)
         if len(sizes := np.sort(np.abs(values[values != 0]))) >= FEWEST:
             self.quartiles[client] = tuple(float(sizes[len(sizes) * part // 4]) for part in (1, 2, 3))
 
     def sentences(self, column: str) -> list[str]:
+        constant = [(client, low) for low, high, client in self.ranges if low == high]
+        if constant and len(self.measured) >= len(constant):
+            shown = listed([f"{value:g} at {client}" for client, value in constant])
+            return [
+                f"The column {column} varies at other clients, but is always {shown}: if that stands for a value that was "
+                f"not measured, name it with {option('missing')}, or empty these cells"
+            ]
         by_median = sorted(self.quartiles.items(), key=lambda pair: pair[1][1])
         if by_median:
             (small, (_, low, upper)), (large, (lower, high, _)) = by_median[0], by_median[-1]

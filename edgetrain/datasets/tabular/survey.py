@@ -1,8 +1,11 @@
 """Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs."""
 
+from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Final, Literal
+
+import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT
 from edgetrain.datasets.tabular.files import Tables
@@ -11,7 +14,9 @@ from edgetrain.tables.cells import distinct, is_number, text_of
 from edgetrain.tables.columns import Column, Columns
 from edgetrain.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.tables.survey import REMEMBERED, ColumnSurvey, Spread
-from edgetrain.text.answers import in_order
+from edgetrain.tables.table import words_of
+from edgetrain.text.answers import in_order, one_spelling
+from edgetrain.text.classes import plain
 from edgetrain.text.remarks import Remarks
 
 Learned = Literal["classes", "numbers"]
@@ -34,6 +39,8 @@ class TableSurvey:
     left_out: dict[str, str]
     rows: int
     clients: int
+    #: The rows of each class, if they were counted.
+    counts: tuple[int, ...] = ()
 
 
 def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey:
@@ -44,6 +51,7 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
     """
     options, surveys, left_out = tables.options, list[ColumnSurvey](), dict[str, str]()
     labels, why_column, owners, spellings = ColumnSurvey(options.label_column or ""), "", set[str](), set[str]()
+    counts = Counter[str]()
     reading = replace(options.reading, names=() if options.label_column else USUAL)
     for client, table in tables.read(reading, Remarks()):
         owner, ignored, kept = tables.places(table)
@@ -65,6 +73,10 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
         owners |= {client} if owner is None else {*map(text_of, distinct(table.columns[owner])[0])}
         place = table.place(labels.name, label_remedy())
         labels.add(table, place)
+        if len(labels.texts) <= REMEMBERED:
+            texts, codes = words_of(table, place)
+            for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
+                counts[plain(text)] += count
         spellings |= {*map(text_of, distinct(table.columns[place][table.numbers(place).gaps])[0])}
         for survey in surveys:
             survey.add(table, table.place(survey.name, "the columns of the first table, or --ignore-column"))
@@ -83,7 +95,16 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
         left_out,
         labels.values,
         options.clients or len(owners),
+        _count_classes(classes, labels, counts),
     )
+
+
+def _count_classes(classes: tuple[str, ...], labels: ColumnSurvey, counts: Mapping[str, int]) -> tuple[int, ...]:
+    """Return the rows of each class, from the `counts` of the labels' plain texts. Yes and no may have several spellings."""
+    spellings, rows = one_spelling(labels.texts.values()), Counter[str]()
+    for text, count in counts.items():
+        rows[plain(spellings.get(labels.texts.get(text, text), text))] += count
+    return tuple(rows[plain(name)] for name in classes)
 
 
 def encoding_of(

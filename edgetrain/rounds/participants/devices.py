@@ -38,14 +38,14 @@ class Devices(Participants):
         goal = self._tallies_to_await(stores, number) if request.is_last else None
         if goal == 0 or (goal is None and stores.state_table.is_sealed(run.run_id, number)):
             return Invited(available, is_done=True)
-        cohort = read_record(stores.runs, keys.cohort(run.run_id, number), Cohort)
-        row = open_round(stores, run, cohort, request, available, now)
+        row = open_round(stores, run, request, available, now)
         if run.devices_report:
             is_last_round = goal is None and number >= stores.state_table.run(run.run_id).rounds
             measuring = measuring_for(run, number, request.work, is_last_round=is_last_round)
             row = row.model_copy(update={"measuring": measuring})
         if goal is not None:
-            row = row.model_copy(update={"goal": goal, "deadline": now + self.silence_seconds})
+            deadline = row.deadline if run.input.is_evaluation else now + self.silence_seconds
+            row = row.model_copy(update={"goal": goal, "deadline": deadline})
         opened = stores.tickets.open(row)
         return Invited(available, is_done=opened.closed or opened.received >= opened.round.goal)
 
@@ -53,6 +53,8 @@ class Devices(Participants):
         """Return how many devices could measure in the last round; 0 if they are too few for a masked sum, or have been asked."""
         if stores.runs.find(keys.reported_round(self.run.run_id, number)) is not None:
             return 0
+        if self.run.input.is_evaluation:
+            return self.run.input.most_updates
         able = len(self._able_in(stores, number))
         return able if self.run.masks is None or able >= self.run.masks.fewest else 0
 
@@ -102,7 +104,7 @@ class Devices(Participants):
     def reports(self, stores: RoundStores, request: RoundRequest) -> Reports:
         """Read the tallies of the devices that have a receipt. So their set is final, as the mask keeper requires."""
         run, number = self.run, request.round
-        receipts = able = self._able_in(stores, number)
+        receipts = able = [] if run.input.is_evaluation else self._able_in(stores, number)
         if request.is_last:
             counted = stores.tickets.close(run.task, run.run_id, place_of(number, is_evaluation=True))
             receipts = measuring_among(row.receipt for row in read_tickets(stores, request, counted) if row.receipt)
@@ -122,6 +124,11 @@ class Devices(Participants):
 
 def _why_none(run: RunRecord, able: int) -> str:
     """Return why no device has sent a tally, if this many of the round's devices have test examples."""
+    if run.input.is_evaluation:
+        return (
+            f"no device has measured it within --device-wait: `edgetrain device train --task {run.task}` has to run on devices with "
+            "enough examples to hold some out, whose owners share metrics"
+        )
     if not able:
         return (
             "no device has measured the model: a device needs enough examples to hold some out, an owner who shares metrics, "

@@ -8,6 +8,7 @@ from edgetrain.contracts import (
     ClosedRound,
     Cohort,
     InviteDevicesRequest,
+    ModelPointer,
     OpenRound,
     Receipt,
     Refusal,
@@ -19,6 +20,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.federated import invitations
+from edgetrain.federated.masking.formats import format_of
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.participants.base import Collected, at_once, judged
 from edgetrain.rounds.shared import RoundStores, read_spec
@@ -57,11 +59,12 @@ def collect_tickets(stores: RoundStores, cohort: Cohort, checked: Mapping[str, R
 
 
 def open_round(
-    stores: RoundStores, run: RunRecord, cohort: Cohort, request: InviteDevicesRequest, available: int, now: float
+    stores: RoundStores, run: RunRecord, request: InviteDevicesRequest, available: int, now: float
 ) -> OpenRound:
     """Return the round as remote clients get it: its terms, its files and its deadline. The last evaluation has the round's result."""
+    cohort = _read_cohort(stores, run, request.round, now)
     model = cohort.base
-    if request.is_last:
+    if request.is_last and not run.input.is_evaluation:
         model = read_record(stores.runs, keys.closed_round(run.run_id, request.round), ClosedRound).next
     given, seats = run.input, invitations.seats(run.input)
     code = None if run.client.strategy is None else run.client.strategy.code
@@ -92,6 +95,16 @@ def open_round(
         weights=stored_file(stores.runs, model.key, model.sha256),
         device_rounds=most_rounds(run),
         program_features=run.program_features,
+    )
+
+
+def _read_cohort(stores: RoundStores, run: RunRecord, number: int, now: float) -> Cohort:
+    """Return a round's cohort. A run without rounds has stored none, and gets one without clients."""
+    if not run.input.is_evaluation:
+        return read_record(stores.runs, keys.cohort(run.run_id, number), Cohort)
+    base = ModelPointer(key=keys.global_model(run.run_id, 0), sha256=run.initial_sha256)
+    return Cohort(
+        run_id=run.run_id, round=number, clients=(), base=base, number_format=format_of(run, (), None), started_at=now
     )
 
 

@@ -36,7 +36,7 @@ def terms_for(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
         masks=tally_masks(run, work),
         # With fedmuon the server makes the steps, so the clients' settings alone would train nothing worth comparing.
         alone=Alone(rounds=number, settings=run.client)
-        if work == "evaluate" and run.input.strategy.name != "fedmuon"
+        if work == "evaluate" and run.input.strategy.name != "fedmuon" and not run.input.is_evaluation
         else None,
     )
 

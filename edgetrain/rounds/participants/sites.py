@@ -33,12 +33,9 @@ class Sites(Participants):
         done = keys.reported_round if request.is_last else keys.sealed_round
         if stores.runs.find(done(run.run_id, number)) is not None:
             return Invited(count, is_done=True)
-        cohort = read_record(stores.runs, keys.cohort(run.run_id, number), Cohort)
-        opened = open_round(
-            stores, run, cohort, request, 0, now
-        )  # each site's job has a copy, and devices do not see it
+        opened = open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
         counted, first = last_updates(stores.runs, run, number if request.is_last else number - 1), None
-        if request.is_last:
+        if request.is_last and not run.input.is_evaluation:
             first = stored_file(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256)
         terms = terms_for(run, number, request.work)
         return Invited(count, is_done=invite_sites(stores, wake, terms, opened, first, counted))
@@ -90,4 +87,8 @@ class Sites(Participants):
         else:
             outcomes = read_record(stores.runs, keys.sealed_round(request.run_id, request.round), SealedRound).sites
         own = {one.site: one.result.own for one in outcomes if one.result is not None and one.result.own is not None}
-        return Reports(terms, tallies_in(outcomes), "no site shares metrics", own=own)
+        tallies, left_out = tallies_in(outcomes), {}
+        if self.run.input.is_evaluation:  # otherwise the rounds' refusals name these sites
+            silent = ("", "it shares no metrics: its policy does not allow them, or its test set is too small")
+            left_out = {one.site: (one.failure or silent)[1] for one in outcomes if one.site not in tallies}
+        return Reports(terms, tallies, "no site shares metrics", left_out, own)

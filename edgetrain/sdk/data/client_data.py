@@ -10,6 +10,7 @@ from typing import Final
 import numpy as np
 
 from edgetrain import __version__, keys, limits
+from edgetrain.checks.data_and_program import IMPORT_OPTIONS
 from edgetrain.contracts import ClientData, DataIndex, DatasetPointer, Encoding, FileEntry
 from edgetrain.datasets.images.class_folders import ClassFolders
 from edgetrain.datasets.sources import NO_CLIENT, ClientPart, ClientSource
@@ -160,6 +161,7 @@ def store_clients(
         source={
             **settings,
             "imported_with": __version__,
+            **({IMPORT_OPTIONS: list(source.import_options)} if source.import_options else {}),
             **({MODEL_REASON: source.model_reason} if source.model_reason else {}),
         },
         encoding=encoding,

@@ -33,6 +33,10 @@ BELONGING: Final = {
 }
 #: Options that say how the file of a table is read.
 READING: Final = ("encoding", "header", "no_header", "missing", "totals")
+#: Options that name labelled files, and say how they are read for an existing model.
+MEASURING: Final = (*("csv", "npz", "leaf", "images", "coco", "voc", "yolo"), "label_column", "date_order", *READING)
+#: Options whose values are paths.
+PATHS: Final = ("csv", "npz", "leaf", "images", "coco", "voc", "yolo", "public_test")
 OF_THE_TASKS_OWN: Final = {"clients", "alpha"}
 
 SPLIT: Final = "Clients and test set"
@@ -301,11 +305,34 @@ class DataOptions:
         from edgetrain.tasks.calls import refuse_own_data
 
         refuse_own_data(task)
-        return (
-            own_data(task, self.clients, self.alpha, seed)
-            if self.source() is None
-            else source_of(self, task, seed, reporter)
-        )
+        if self.source() is None:
+            return own_data(task, self.clients, self.alpha, seed)
+        source = source_of(self, task, seed, reporter)
+        source.import_options = (*format_options(self), *(("--seed", str(seed)) if seed else ()))
+        return source
+
+
+def format_options(options: DataOptions) -> list[str]:
+    """Return the options as words of a command line, with DIR and FILE in place of paths."""
+    words = []
+    for name in options.given():
+        value = getattr(options, name)
+        if name in PATHS:
+            value = "DIR" if from_home(value).is_dir() else "FILE"
+        elif isinstance(value, Mapping):
+            separator = ":" if name == "bounds" else ","
+            value = [f"{column}={separator.join(map(str, own))}" for column, own in value.items()]
+        elif name == "classes" and not isinstance(value, str):
+            value = ",".join(value)
+        for one in value if isinstance(value, list | tuple) else [value]:
+            words += (
+                [flag(name)]
+                if one is True
+                else [f"{flag(name)}={one}"]
+                if str(one).startswith("-")
+                else [flag(name), str(one)]
+            )
+    return words
 
 
 def options_for_path(given: Path, task: Callable[[], "Task | None"]) -> DataOptions:

@@ -55,8 +55,8 @@ def source_of(options: "DataOptions", task: Task, seed: int, reporter: Reporter)
     return _with_public_test(task, folder_of(options, seed).source(task), options)
 
 
-def folder_of(options: "DataOptions", seed: int = 0) -> "Folder":
-    """Open the folder or file that the options name.
+def folder_of(options: "DataOptions", seed: int = 0, owner: str | None = None) -> "Folder":
+    """Open the folder or file that the options name. With an `owner`, all examples are this client's.
 
     Raises:
         UsageError: it does not exist, or needs a further option.
@@ -66,12 +66,13 @@ def folder_of(options: "DataOptions", seed: int = 0) -> "Folder":
     name = next(name for name in EXPECTED if getattr(options, name) is not None)
     given, expected = getattr(options, name), EXPECTED[name]
     path = existing_folder(f"--{name}", given) if expected is None else _existing(f"--{name}", given, expected)
-    if name == "csv" and path.is_file() and options.clients is None and options.client_column is None:
+    if name == "csv" and path.is_file() and (options.clients, options.client_column, owner) == (None, None, None):
         raise UsageError(f"--csv {path} is one file: expected --client-column NAME or --clients N, too")
     return open_folder(
         path,
         FolderOptions(
             format=name,
+            owner=owner,
             clients=options.clients,
             hold_out=hold_out_of(options, seed),
             has_share=options.test_share is not None,

@@ -28,7 +28,7 @@ def compare_on_same_data(
         note(f"The test set of version {new.version} was deleted, so version {old.version} is not measured on it.")
         return published
     with quiet():  # LiteRT prints a greeting
-        from edgetrain.rounds.live_comparison import measure_both
+        from edgetrain.stores.live_comparison import measure_both
 
         metrics, of_old = measure_both(federation.models, new, old, examples)
     if of_old is None:

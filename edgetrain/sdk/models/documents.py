@@ -6,6 +6,7 @@ from pydantic import Field
 
 from edgetrain.contracts import FileEntry, Manifest, PrivacyCondition, Sha256
 from edgetrain.contracts.base import Document
+from edgetrain.contracts.evaluations import EvaluationDocument
 from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Comparison, Verdict
 from edgetrain.judging.verdicts import verdict_on
@@ -197,6 +198,7 @@ class PredictionsDocument(Document):
 #: Name of the schema's file -> the document.
 MODEL_DOCUMENTS: dict[str, type[Document]] = {
     "predict": PredictionsDocument,
+    "evaluate": EvaluationDocument,
     "model": ModelVersion,
     "models": ModelsDocument,
     "download": DownloadDocument,

@@ -181,12 +181,12 @@ class Models:
         from edgetrain.prediction.interfaces import served_interface
         from edgetrain.prediction.sample_requests import format_curl
         from edgetrain.prediction.versions import check_usable
-        from edgetrain.rounds.live_comparison import find_live
         from edgetrain.sdk.models import promoting as serving
         from edgetrain.sdk.models.at_endpoint import served_description
         from edgetrain.sdk.models.documents import PromoteDocument
         from edgetrain.sdk.models.registry import read_served_pointer
         from edgetrain.stores.central.promotions import Promotions
+        from edgetrain.stores.live_comparison import find_live
 
         session, manifest = self._session, self._find(task, version)
         if not force and (worse := worse_than_constant(manifest.metrics)) is not None:

@@ -21,6 +21,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.base import Document, optional
 from edgetrain.contracts.estimates import PlanDocument
+from edgetrain.contracts.evaluations import Evaluation
 from edgetrain.contracts.executions import Status
 from edgetrain.contracts.metrics import ABOUT_MEANS
 from edgetrain.contracts.quality import Verdict
@@ -110,6 +111,7 @@ class ModelDocument(Document):
 
     task: str
     version: int | None = None
+    round: int | None = Field(default=None, description="The round whose model it is.")
     manifest_key: str | None = Field(default=None, description="Key of the manifest, in ModelsBucket.")
     key: str | None = Field(default=None, description="Key of the weights, in ModelsBucket.")
     sha256: Sha256 | None = Field(default=None, description="SHA-256 of the weights.")
@@ -146,6 +148,7 @@ class RunDocument(Document):
     )
     model: ModelDocument
     rounds: tuple[RoundDocument, ...]
+    evaluation: Evaluation | None = optional("The results of a run without rounds, which publishes no model.")
     notes: tuple[str, ...] = Field(
         default=(), description="In a simulation: each row, column and file of the data that was left out."
     )

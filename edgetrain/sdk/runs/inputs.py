@@ -68,7 +68,9 @@ def compose(
     for name, value in sorted(given.items(), key=lambda item: not isinstance(item[1], dict)):
         _put(run_input, *_placed(name, value, task, metric, has_devices="devices" in given))
     cohort = run_input.get("cohort")
-    fits_clients = "devices" in given and isinstance(cohort, dict) and "lambda" not in cohort
+    fits_clients = (
+        "devices" in given and isinstance(cohort, dict) and "lambda" not in cohort and run_input.get("rounds") != 0
+    )
     if fits_clients:
         run_input["cohort"]["lambda"] = CLIENTS
     strategy = run_input.get("strategy")

@@ -5,6 +5,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Literal
 
 from edgetrain import keys
+from edgetrain.errors import UsageError
 from edgetrain.sdk.reporter import note_verdict
 
 if TYPE_CHECKING:
@@ -106,6 +107,8 @@ class Run:
         from edgetrain.stores.base import read_record, read_verified
 
         federation, run = self._session.federation, self.read()
+        if run.input.is_evaluation:
+            raise UsageError(f"run {run.run_id} has only measured a version: its results are in read().evaluation")
         spec = read_record(
             federation.models, keys.program_file(run.model.task, run.program_id, keys.SPEC_FILE), TaskSpec
         )

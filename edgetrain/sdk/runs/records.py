@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from edgetrain import errors, keys
+from edgetrain.checks.validation import may_keep_best
 from edgetrain.contracts import (
     Cohort,
     DataIndex,
@@ -18,7 +19,7 @@ from edgetrain.errors import EdgetrainError, RunFailed, UsageError
 from edgetrain.federated.privacy.conditions import conditions_of_run
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.schedules import client_rate, server_rate
-from edgetrain.history.reading import read_quality
+from edgetrain.history.reading import read_evaluation, read_quality
 from edgetrain.history.rounds import FinishedRound, RunHistory, read_rounds
 from edgetrain.judging.verdicts import add_history, verdict_on
 from edgetrain.sdk.cloud.federation import Federation
@@ -155,7 +156,8 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
         input=record.input,
         client=record.client,
         statistics=() if spec is None else spec.exchanged(record.client).statistics,
-        model=_model(federation, record, state.row, rounds),
+        model=_model(federation, record, spec, state.row, rounds),
+        evaluation=None if spec is None else read_evaluation(federation.runs, record, spec),
         rounds=rounds,
         privacy=_conditions(federation, record),
         site_needs=record.site_needs,
@@ -208,7 +210,9 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
     )
 
 
-def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence[RoundDocument]) -> ModelDocument:
+def _model(
+    federation: Federation, run: RunRecord, spec: TaskSpec | None, row: RunRow, rounds: Sequence[RoundDocument]
+) -> ModelDocument:
     if row.model_version is None:
         return ModelDocument(task=row.task)
     manifest_key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
@@ -216,15 +220,18 @@ def _model(federation: Federation, run: RunRecord, row: RunRow, rounds: Sequence
     weights = next(entry for entry in manifest.files if entry.name == keys.WEIGHTS_FILE)
     published = rounds[: manifest.lineage.get("round", len(rounds))]
     measured = read_quality(federation.runs, row.run_id, len(published))
+    index = find_record(federation.data, run.index_key, DataIndex)
     verdict = add_history(
         verdict_on(manifest, None if measured is None else measured.quality),
         [round_.metrics for round_ in published],
         published[-1].client_metrics if published else {},
-        may_keep_best=False,
+        may_keep_best=index is not None and spec is not None and may_keep_best(run, index, spec),
+        later_rounds=len(rounds) - len(published) if run.input.keep == "best" else None,
     )
     return ModelDocument(
         task=row.task,
         version=row.model_version,
+        round=len(published),
         manifest_key=manifest_key,
         key=weights.key,
         sha256=weights.sha256,

@@ -185,7 +185,7 @@ def simulate(
                 cohort = RunHistory(stores.runs, stores.state_table, stores.tickets).cohort(run_id, number)
                 on_round(round_document(record, cohort, finished))
             if tidy is not None:
-                tidy.after_round(run_id, number)
+                tidy.after_round(run_id, number, None if round_.best is None else round_.best.round)
 
         published = execute_run(stores, SharedStores(stores), PROGRAMS, run_id, run_input, train, evaluated, measure)
         weights = decode(stores.models.get(keys.model_file(chosen.name, published.version, keys.WEIGHTS_FILE)))

@@ -22,6 +22,8 @@ class TidyFolder(PrivateFolder):
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
         self._records: dict[str, tuple[bytes, StoredObject | None]] = {}
+        #: An earlier round that is still on the disk, because it is the best so far.
+        self._best: int | None = None
 
     def get(self, key: str, *, version_id: str | None = None) -> bytes:
         """See `ObjectStore`."""
@@ -42,19 +44,25 @@ class TidyFolder(PrivateFolder):
         self._records[key] = record, stored
         return Written(stored, created=True)
 
-    def after_round(self, run_id: str, number: int) -> None:
-        """Give the files of this round's updates and sums to the next round, and free the disk of the previous round."""
+    def after_round(self, run_id: str, number: int, best: int | None = None) -> None:
+        """Give the files of this round's updates and sums to the next round, and free the disk of earlier rounds, except the `best`."""
         for key in (keys.update(run_id, number, "any"), keys.partial_sum(run_id, number, 0)):
             self.recycle(key.rpartition("/")[0] + "/")
-        (self._folder / keys.global_model(run_id, number - 1)).unlink()
-        if number > 1:
-            earlier = keys.closed_round(run_id, number - 1).rpartition("/")[0] + "/"
+        for earlier in (self._best, number - 1):
+            if earlier is not None and earlier != best:
+                self._free(run_id, earlier)
+        self._best = None if best == number else best
+
+    def _free(self, run_id: str, number: int) -> None:
+        (self._folder / keys.global_model(run_id, number)).unlink()
+        if number:
+            folder = keys.closed_round(run_id, number).rpartition("/")[0] + "/"
             self._records |= {
                 key: (self.get(key), self.find(key))
-                for key in self.keys(earlier)
-                if key.endswith(".json") and key != keys.counted_updates(run_id, number - 1)
+                for key in self.keys(folder)
+                if key.endswith(".json") and key != keys.counted_updates(run_id, number)
             }
-            self.forget(earlier)
+            self.forget(folder)
 
 
 class KeptStates(FolderStore):

@@ -20,11 +20,11 @@ from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import InvalidRunInput, SelfTestFailed, TransientError
 from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.rounds import promote_result as step
-from edgetrain.rounds.live_comparison import _reads_alike, measure_live
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.runtime.detector import Detector
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.central.promotions import Promotions
+from edgetrain.stores.live_comparison import _reads_alike, measure_live
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task

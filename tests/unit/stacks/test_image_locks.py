@@ -27,8 +27,8 @@ NOT_CENTRAL = {
     *(FEDERATED / "masking").glob("*.py"),
     ROOT / "edgetrain" / "tasks" / "onnx_files.py",
 }
-#: They read workbooks and Parquet files, which a request cannot have.
-NOT_SERVED = {("serve", "pyarrow"), ("serve", "python_calamine")}
+#: A request cannot have workbooks and Parquet files, and a job finds its pretrained weights in its archive.
+NOT_USED = {("serve", "pyarrow"), ("serve", "python_calamine"), ("train", "huggingface_hub")}
 
 
 def imported(patterns: tuple[str, ...]) -> Iterator[tuple[str, str]]:
@@ -56,7 +56,7 @@ def test_every_package_that_is_imported_is_installed(target: str, patterns: tupl
         for name, file in imported(patterns)
         if (top := name.split(".")[0]) not in OURS
         and not name.startswith(("mypy_boto3", "_typeshed"))
-        and (target, top) not in NOT_SERVED
+        and (target, top) not in NOT_USED
         and not installed & {canonicalize_name(distribution) for distribution in DISTRIBUTIONS.get(top, [top])}
     }
     assert missing == set()

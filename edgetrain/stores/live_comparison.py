@@ -10,7 +10,8 @@ from typing import Any
 import numpy.typing as npt
 
 from edgetrain import keys
-from edgetrain.contracts import INPUT_NAMES, TABLE_COLUMNS, Manifest, ServedPointer, TaskSpec
+from edgetrain.checks.data_and_program import reads_alike
+from edgetrain.contracts import Manifest, ServedPointer, TaskSpec
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.federated import weights
 from edgetrain.prediction.versions import unusable
@@ -43,7 +44,7 @@ def measure_live(
     with fetched(models, live, (keys.MODEL_FILE, keys.DETECTOR_FILE, keys.SPEC_FILE)) as folder:
         own = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
         is_scaled = spec.kind == "detection" and (may_enlarge or own.x.size < spec.x.size)
-        if not (_reads_alike(own, spec) and (is_scaled or own.x == spec.x)):
+        if not (reads_alike(own, spec) and (is_scaled or own.x == spec.x)):
             return None
         if spec.own_metrics or spec.masked:  # the training program computes them
             shutil.copy(new / keys.PROGRAM_FILE, folder)
@@ -69,13 +70,3 @@ def find_live(models: ObjectStore, new: Manifest, pointer: ServedPointer | None)
     key = keys.model_file(new.task, 1 if pointer is None else pointer.version, keys.MANIFEST_FILE)
     live = find_record(models, key, Manifest)
     return None if live is None or (unusable(live) and not live.has_trainer) else live
-
-
-def _reads_alike(live: TaskSpec, new: TaskSpec) -> bool:
-    """Return whether the same arrays mean the same to two models: columns may differ in order or scale although the shapes agree."""
-    names = [spec.preprocessing.get(INPUT_NAMES) for spec in (live, new)]
-    return (
-        (live.kind, live.labels) == (new.kind, new.labels)
-        and live.preprocessing.get(TABLE_COLUMNS) == new.preprocessing.get(TABLE_COLUMNS)
-        and (not all(names) or names[0] == names[1])
-    )

@@ -1,0 +1,80 @@
+"""`edgetrain evaluate`: measure a version without training it."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from edgetrain.cli import console
+from edgetrain.cli.display.verdicts import show_evaluation
+from edgetrain.cli.option_tables import with_measuring_options
+from edgetrain.cli.options import ModelArgument, is_model_folder
+from edgetrain.errors import UsageError
+from edgetrain.sdk.data.options import DataOptions
+
+if TYPE_CHECKING:
+    from edgetrain.sdk.deployment import Deployment
+
+
+@with_measuring_options
+def evaluate(
+    model: ModelArgument,
+    *,
+    version: Annotated[
+        list[int] | None,
+        typer.Option(min=1, help="The task's version. Give two to compare them.", show_default="the newest"),
+    ] = None,
+    data: Annotated[
+        Path | None,
+        typer.Option(metavar="DIR|FILE", help="Labelled files in any format of an import.", show_default=False),
+    ] = None,
+    sites: Annotated[
+        str | None, typer.Option(metavar="A,B,...", help="Measure on the test sets of these sites.", show_default=False)
+    ] = None,
+    devices: Annotated[
+        int | None, typer.Option(min=1, help="Measure on the test sets of this many devices.", show_default=False)
+    ] = None,
+    secure_aggregation: Annotated[
+        bool,
+        typer.Option("--secure-aggregation", help="Sites or devices mask their counts, so that only the sum is read."),
+    ] = False,
+    device_wait: Annotated[
+        int | None,
+        typer.Option(metavar="SECONDS", help="Time to wait for devices or sites.", show_default="300; 960 for sites"),
+    ] = None,
+    options: DataOptions,
+    deployment: "Deployment",
+    as_json: bool,
+) -> None:
+    """Measure a version without training it: on labelled files of this machine, at sites, on devices, or else on the imported test set.
+
+    Sites and devices measure as in a run, under their own policies and budgets. If files have their own test part, only that is used.
+    """
+    if data is not None and options.given():
+        raise UsageError(
+            "--data finds the format itself: for further options, name the files with --csv, --images or the like"
+        )
+    files = options if options.given() else data
+    if is_model_folder(model):
+        from edgetrain.sdk.models.evaluating import evaluate as evaluate_folder
+
+        if files is None or version or sites or devices or secure_aggregation or device_wait:
+            raise UsageError(f"{model} is a folder: expected only labelled files of this machine, as by --data")
+        document = evaluate_folder(model, files)
+    else:
+        document = deployment.evaluate(
+            model,
+            version=version or None,
+            data=files,
+            sites=sites,
+            devices=devices,
+            secure_aggregation=secure_aggregation or None,
+            device_wait_seconds=device_wait,
+        )
+    if as_json:
+        console.emit(document)
+        return
+    show_evaluation(document)
+    if document.other is not None and document.comparison is not None:
+        show_evaluation(document.other)
+        console.result(document.comparison.summary)

@@ -1,0 +1,104 @@
+"""Describe the results of a version that was measured without training."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec
+from edgetrain.contracts.assessment import Assessment, TestedBy
+from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
+from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
+from edgetrain.contracts.quality import Findings, Quality, Verdict
+from edgetrain.judging.comparison import compare_metrics
+from edgetrain.judging.verdicts import add_history, verdict_of
+from edgetrain.text.figures import format_metric, name_metric
+
+ADVICE: Final = (
+    "If it did better when it was published, these examples differ from those it was trained on: compare their columns, units and "
+    "labels, or train on them with `--base-version`."
+)
+
+
+def describe_evaluation(
+    spec: TaskSpec,
+    version: int | None,
+    published: Mapping[str, float],
+    metrics: Mapping[str, float],
+    quality: Quality | Assessment | None,
+    *,
+    examples: int,
+    tested_by: TestedBy,
+    deviation: float | None = None,
+    notes: Sequence[str] = (),
+) -> Evaluation:
+    """Return the results of a version with their verdict, which recalls the metrics with which it was `published`."""
+    verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation)
+    verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
+    metric, remarks = main_metric(metrics), tuple[str, ...]()
+    if metric in published:
+        before = format_metric(metric, published[metric])
+        remarks = (f"When it was published, its {name_metric(metric)} was {before}.",)
+    baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
+    return Evaluation(
+        task=spec.task,
+        version=version,
+        tested_by=tested_by,
+        examples=examples,
+        metrics=dict(metrics),
+        metrics_deviation=deviation,
+        baseline=quality.baseline if isinstance(quality, Assessment) else baseline,
+        classes={} if quality is None else {**(quality.test if isinstance(quality, Quality) else quality).classes},
+        verdict=verdict.model_copy(update={"training": None, "advice": verdict.advice and ADVICE, "remarks": remarks}),
+        notes=tuple(notes),
+    )
+
+
+def describe_findings(spec: TaskSpec, findings: Findings, min_score: float, tested_by: TestedBy) -> Quality:
+    """Return the results of a detector at its own threshold."""
+    return Quality(
+        task=spec.task, model=spec.model, min_score=min_score, chosen_on="version", test=findings, tested_by=tested_by
+    )
+
+
+def describe_run_evaluation(run: RunRecord, spec: TaskSpec, reported: ReportedRound) -> Evaluation:
+    """Return the results of a run without rounds."""
+    tested_by: TestedBy = "sites" if run.input.sites else "devices" if run.input.devices else "cloud"
+    quality: Quality | Assessment | None = reported.assessment
+    if reported.findings is not None and reported.min_score is not None:
+        quality = describe_findings(spec, reported.findings, reported.min_score, tested_by)
+    found = describe_evaluation(
+        spec,
+        run.input.base_version,
+        run.base_metrics or {},
+        reported.metrics,
+        quality,
+        examples=reported.examples,
+        tested_by=tested_by,
+        deviation=reported.deviation,
+        notes=reported.remarks(),
+    )
+    return found.model_copy(
+        update={
+            "run_id": run.run_id,
+            "measured_by": (*reported.sites, *reported.devices),
+            "clients": reported.clients,
+            "verdict": add_history(found.verdict, [reported.metrics], reported.spread, may_keep_best=False),
+        }
+    )
+
+
+def join_evaluations(first: Evaluation, second: Evaluation | None = None) -> EvaluationDocument:
+    """Return the results of one version, or of two with their comparison."""
+    if second is None:
+        return EvaluationDocument(**vars(first))
+    is_counted_alike = (
+        first.examples == second.examples or first.metrics_deviation is not None
+    )  # noise changes the count
+    comparison = compare_metrics(
+        first.version or 0,
+        first.metrics,
+        second.version or 0,
+        second.metrics,
+        is_same_data=is_counted_alike and first.measured_by == second.measured_by,
+        remedy="",
+    )
+    return EvaluationDocument(**vars(first), other=second, comparison=comparison)

@@ -1,0 +1,35 @@
+"""Choose the round that a run with `keep` `best` publishes (docs/adr/0053)."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from edgetrain import keys
+from edgetrain.contracts import EvaluatedRound, RunRecord
+from edgetrain.contracts.metrics import main_metric
+from edgetrain.contracts.records import BestRound
+from edgetrain.judging.comparison import is_worse
+from edgetrain.stores.base import ObjectStore, read_record
+
+#: For data without validation examples: the rows of the test set that choose the round, and those whose metrics are reported.
+CHOOSING: Final = slice(1, None, 2)
+REPORTING: Final = slice(0, None, 2)
+
+
+def choose_best(runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float]) -> BestRound:
+    """Return the best round until this one, which has these metrics on the validation examples. Of equal rounds, the later wins."""
+    metric = main_metric(validation)
+    own = BestRound(round=number, metric=metric, value=validation[metric])
+    if number == 1:
+        return own
+    earlier = read_record(runs, keys.evaluated_round(run.run_id, number - 1), EvaluatedRound).best
+    if earlier is None or earlier.metric not in validation:
+        return own
+    return earlier if is_worse(earlier.metric, validation[earlier.metric], earlier.value) else own
+
+
+def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:
+    """Return the round that the run publishes if it ends after round `last`."""
+    found = read_record(runs, keys.evaluated_round(run.run_id, last), EvaluatedRound)
+    if found.best is None or found.best.round == last:
+        return found
+    return read_record(runs, keys.evaluated_round(run.run_id, found.best.round), EvaluatedRound)

@@ -1,0 +1,58 @@
+"""Measure the version of a run without rounds: on the imported test set, or by the tallies of sites or devices."""
+
+from edgetrain import keys
+from edgetrain.contracts import ReportedRound, RoundRequest, RunRecord
+from edgetrain.contracts.evaluations import EVALUATION_ROUND
+from edgetrain.detection.baselines import constant_metrics
+from edgetrain.detection.findings import findings_in
+from edgetrain.detection.scoring import average_precision
+from edgetrain.errors import QuorumNotReached
+from edgetrain.federated import weights
+from edgetrain.rounds.reported_metrics import sum_reports
+from edgetrain.rounds.run_thresholds import read_version_threshold
+from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
+from edgetrain.rounds.train_client import Programs
+from edgetrain.runtime.metrics.evaluation import detections_in
+from edgetrain.runtime.metrics.tallies import assess_on, metrics_on
+from edgetrain.runtime.program import TrainingProgram
+from edgetrain.stores.base import read_verified, write_record
+
+
+def evaluate_version(stores: RoundStores, programs: Programs, run: RunRecord, request: RoundRequest) -> None:
+    """Write the results as `reported.json`, once.
+
+    Raises:
+        QuorumNotReached: no site or device has measured the version, or fewer than `min_clients`.
+    """
+    key = keys.reported_round(run.run_id, EVALUATION_ROUND)
+    if stores.runs.find(key) is not None:
+        return
+    if not run.is_reported:
+        write_record(stores.runs, key, _measure_test_set(stores, programs, run))
+        return
+    reported = sum_reports(stores, run, request)
+    count, least = len(reported.sites) + len(reported.devices), run.input.min_clients or 1
+    if not reported.metrics or count < least:
+        causes = [f"{count} have shared metrics, and min_clients is {least}"] * bool(reported.metrics)
+        raise QuorumNotReached(
+            f"version {run.input.base_version} was not measured: {'; '.join([*causes, *reported.remarks()])}"
+        )
+    write_record(stores.runs, key, reported)
+
+
+def _measure_test_set(stores: RoundStores, programs: Programs, run: RunRecord) -> ReportedRound:
+    program = programs.get(stores, run.task, run.program_id)
+    assert isinstance(program, TrainingProgram), "StartRun refuses a trainer"  # noqa: S101
+    model = weights.views(read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256))
+    spec, examples = program.spec, weights.views(read_test_set(stores, read_run_index(stores, run).test))
+    x, y = examples["x"], {spec.y[0].name: examples[spec.y[0].name]}
+    found = ReportedRound(round=EVALUATION_ROUND, metrics={}, examples=len(x), sites=(), clients=(), spread={})
+    if spec.kind != "detection":
+        metrics = metrics_on(program, model, x, y)
+        assessment = assess_on(program, model, x, y, metrics).model_copy(update={"worst": ()})
+        return found.model_copy(update={"metrics": metrics, "assessment": assessment})
+    objects, detections = y[spec.y[0].name], detections_in(spec, program.infer(model, x))
+    metrics = average_precision(detections, objects, spec.labels) | constant_metrics(objects, spec.labels)
+    min_score = read_version_threshold(stores.models, run)
+    findings = findings_in(detections, objects, spec.labels, min_score)
+    return found.model_copy(update={"metrics": metrics, "findings": findings, "min_score": min_score})

@@ -1,0 +1,74 @@
+"""Measure one or two versions of a deployment's task: on files of this machine, or in runs without rounds."""
+
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from edgetrain.checks.inputs import parse_input
+from edgetrain.contracts import Manifest
+from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
+from edgetrain.errors import UsageError
+from edgetrain.judging.evaluations import join_evaluations
+from edgetrain.sdk.data.options import DataOptions
+from edgetrain.sdk.models.registry import download_model, find_model
+from edgetrain.sdk.runs.planning import site_needs
+from edgetrain.sdk.runs.public import Run
+from edgetrain.sdk.runs.reachable import check_reachable
+from edgetrain.sdk.session import Session, typed_task
+from edgetrain.stores.starting import start_or_resume
+from edgetrain.stores.trainer_files import delivery_from
+from edgetrain.text.paths import from_home
+
+
+def evaluate_versions(
+    session: Session,
+    task: str | Path,
+    version: int | Sequence[int] | None,
+    data: str | Path | DataOptions | None,
+    where: Mapping[str, Any],
+) -> EvaluationDocument:
+    """See `Deployment.evaluate`. `where` has the fields of a run's input that the user has given."""
+    numbers: list[Any] = [*version] if isinstance(version, list | tuple) else [version]
+    is_valid = all(number is None or (isinstance(number, int) and number >= 1) for number in numbers)
+    if not is_valid or len(numbers) not in (1, 2) or len(set(numbers)) < len(numbers):
+        raise UsageError(f"version is {version!r}: expected one version, or two different ones to compare")
+    if data is not None and where:
+        raise UsageError(
+            f"files of this machine cannot be combined with {next(iter(where))}: expected one place to measure"
+        )
+    name = session.name_of(task)
+    manifests = [find_model(session.federation, name, number) for number in numbers]
+    if data is None:
+        return join_evaluations(*(_evaluate_in_run(session, manifest, where) for manifest in manifests))
+    return join_evaluations(*(_evaluate_here(session, manifest, task, data) for manifest in manifests))
+
+
+def _evaluate_here(
+    session: Session, manifest: Manifest, task: str | Path, data: str | Path | DataOptions
+) -> Evaluation:
+    from edgetrain.sdk.models.evaluating import evaluate_folder
+    from edgetrain.tasks.files.loading import is_file
+
+    file = from_home(task) if is_file(typed_task(task)) else None
+    with tempfile.TemporaryDirectory(prefix="edgetrain-") as folder:
+        download_model(session.federation, manifest, Path(folder))
+        return evaluate_folder(Path(folder), data, file, delivery_from(session.federation.models, manifest.task))
+
+
+def _evaluate_in_run(session: Session, manifest: Manifest, where: Mapping[str, Any]) -> Evaluation:
+    run_input = {"task": manifest.task, "rounds": 0, "base_version": manifest.version, **where}
+    if isinstance(sites := run_input.get("sites"), str):
+        run_input["sites"] = [site.strip() for site in sites.split(",")]
+    if "devices" in run_input:
+        run_input["cohort"] = {"device": run_input.pop("devices")}
+    parse_input(run_input)
+    check_reachable(session, run_input, require_enrolled=True)
+    for sentence in site_needs(session.federation, run_input):
+        session.reporter.note(sentence)
+    run = Run(session, start_or_resume(session.federation, run_input))
+    session.reporter.note(f"Run {run.run_id} measures {manifest.task} version {manifest.version}.")
+    *_, progress = run.follow()
+    if progress.status != "SUCCEEDED" or (evaluation := run.read().evaluation) is None:
+        raise run.error()
+    return evaluation
