@@ -18,6 +18,7 @@ from sklearn.compose import make_column_selector, make_column_transformer
 from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostingRegressor
 from sklearn.impute import SimpleImputer
 from sklearn.linear_model import LinearRegression, LogisticRegression
+from sklearn.metrics import balanced_accuracy_score
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
@@ -27,17 +28,23 @@ from edgetrain.sdk.data.sources import hold_out_of
 from edgetrain.support.options import flag
 
 CLIENTS: Final = 10
+#: A larger test set, so that it has some rows of the rare classes.
+RARE: Final[dict[str, Any]] = {"clients": CLIENTS, "test_share": 0.3}
 
 
 @dataclass(frozen=True)
 class PublicTable:
-    """A file or folder, the options of the import, and how pandas reads it. `dropped` are the columns that a person leaves out."""
+    """A file or folder, the options of the import, and how pandas reads it. `dropped` are the columns that a person leaves out.
+
+    If it `has_rare_classes`, all models weight the classes, and the score is the balanced accuracy.
+    """
 
     path: str
     label: Any
     options: dict[str, Any]
     reading: dict[str, Any] = field(default_factory=dict)
-    dropped: tuple[str, ...] = ()
+    dropped: tuple[Any, ...] = ()
+    has_rare_classes: bool = False
 
 
 TABLES: Final = {
@@ -60,6 +67,14 @@ TABLES: Final = {
     **{
         name: PublicTable(f"pmlb/{name}.tsv", "target", {"clients": CLIENTS}, {"sep": "\t"})
         for name in ("page_blocks", "optdigits", "197_cpu_act", "pendigits", "nursery", "magic")
+    },
+    "mammography": PublicTable("imbalanced/mammography.csv", 6, RARE, {"header": None}, has_rare_classes=True),
+    "oil-spill": PublicTable(
+        "imbalanced/oil-spill.csv", 49, RARE | {"ignore_column": "1"}, {"header": None}, (0,), has_rare_classes=True
+    ),
+    **{
+        name: PublicTable(f"pmlb/{name}.tsv", "target", RARE, {"sep": "\t"}, has_rare_classes=True)
+        for name in ("hypothyroid", "dis", "allrep")
     },
 }
 
@@ -93,7 +108,11 @@ def pooled_scores(table: PublicTable, path: Path, seed: int) -> tuple[float, flo
     x = x.rename(columns=str)
 
     def score(estimator: Any) -> float:
+        if table.has_rare_classes:
+            estimator.set_params(class_weight="balanced")
         model = make_pipeline(make_column_transformer(numbers, words), estimator).fit(x[~tested], y[~tested])
+        if table.has_rare_classes:
+            return float(balanced_accuracy_score(y[tested], model.predict(x[tested])))
         return float(model.score(x[tested], y[tested]))
 
     return score(linear), score(trees), int(tested.sum())
@@ -106,6 +125,8 @@ def own_score(table: PublicTable, path: Path, seed: int) -> float:
             "public", data=edgetrain.DataOptions(csv=path, **table.options), seed=seed, progress=False
         )
     metrics = result.run.rounds[-1].metrics
+    if table.has_rare_classes:
+        return metrics["balanced_accuracy"]
     return metrics["r2_score"] if "r2_score" in metrics else metrics["accuracy"]
 
 
@@ -127,7 +148,7 @@ def main() -> None:
         path, seeds = (arguments.folder / table.path).absolute(), range(arguments.splits)
         own = np.mean([own_score(table, path, seed) for seed in seeds])
         linear, trees, rows = np.mean([pooled_scores(table, path, seed) for seed in seeds], axis=0)
-        lead = 100 * (own - trees)
+        lead = 100 * (own - (max(linear, trees) if table.has_rare_classes else trees))
         options = " ".join(flag(key) + ("" if value is True else f" {value}") for key, value in table.options.items())
         print(
             f"| {name} | {options and f'`{options}`'} | {rows:,.0f} | {own:.3f} | {linear:.3f} | {trees:.3f} | {lead:+.1f} |",

@@ -45,6 +45,8 @@ MOST_EPOCHS: Final = 20
 BATCH: Final = 20
 LARGEST_BATCH: Final = 256
 DECAY: Final = 0.5
+#: The same with rare classes, for the effective number of weighted rows (benchmarks/README.md#public-tables).
+RARE_DECAY: Final = 1.5
 #: With so large an epsilon, Adam treats small gradients as SGD does, and clients with different data drift apart less.
 EPSILON: Final = 0.03
 ROUNDS: Final = 30
@@ -286,9 +288,18 @@ def _client_source(survey: TableSurvey, network: Network, *, knows_rows: bool) -
     optimizer="adamw",
     learning_rate={network.learning_rate},
     optimizer_epsilon={EPSILON * unit:.2g},
-    weight_decay={DECAY / math.sqrt(survey.rows):.2g},
+    weight_decay={_choose_weight_decay(survey):.2g},
     schedule=Schedule(name="cosine", final=0.1),
 )"""
+
+
+def _choose_weight_decay(survey: TableSurvey) -> float:
+    """Return the weight decay. A model soon memorises a few rows of a rare class, however many other rows there are."""
+    if not has_rare_classes(survey):
+        return DECAY / math.sqrt(survey.rows)
+    counts = [count for count in survey.counts if count >= MIN_WEIGHTED_ROWS]
+    counts += [MIN_WEIGHTED_ROWS] * (len(counts) <= 1)
+    return RARE_DECAY / math.sqrt(len(counts) ** 2 / sum(1 / count for count in counts))
 
 
 def _noisy_client_source() -> str:

@@ -42,6 +42,7 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         missing=() if table is None else table["missing"],
         steps=spec.steps,
         x_range=spec.preprocessing.get(X_RANGE),
+        ink=_find_ink(spec) if takes == "arrays" else None,
         example={"rows": {entry["name"]: _example(entry) for entry in entries}, "pictures": PICTURE}.get(takes),
         most_instances=min(
             limits.MAX_INSTANCES if takes == "pictures" else limits.PREDICTION_ROWS,
@@ -77,6 +78,13 @@ def may_be_from_class_folders(spec: TaskSpec) -> bool:
     """Return whether class folders can train a task that does not state the range of its inputs."""
     is_classifier = spec.kind == "classification" and not spec.steps
     return is_classifier and is_like_picture(spec.x.shape) and X_RANGE not in spec.preprocessing
+
+
+def _find_ink(spec: TaskSpec) -> tuple[float, float] | None:
+    """Return the numbers of paper and of ink, if the model reads one character in a greyscale square."""
+    known, shape = spec.preprocessing, spec.x.shape
+    is_square = is_like_picture(shape) and shape == (shape[0], shape[0], 1)
+    return (known["background"], known["ink"]) if is_square and {"background", "ink"} <= known.keys() else None
 
 
 def _takes_pictures(spec: TaskSpec) -> bool:

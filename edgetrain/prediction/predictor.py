@@ -15,6 +15,7 @@ from edgetrain.contracts import TABLE_COLUMNS, Contract, TaskSpec
 from edgetrain.contracts.predictions import ModelInterface, OnnxSpec
 from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, ProgramInvalid
 from edgetrain.prediction.answers import Answers, best_scores, probabilities, with_both_classes
+from edgetrain.prediction.characters import draw_character
 from edgetrain.prediction.interfaces import interface_of
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.prediction.refusals import as_input_invalid, in_request, not_taken
@@ -153,6 +154,9 @@ class Examples:
 
         picture, shape = self._pictures[row], self._interface.shape
         with as_input_invalid(_name(picture, row)):
+            if self._interface.ink is not None:
+                rgb = picture if isinstance(picture, np.ndarray) else rgb_of(picture)
+                return draw_character(rgb, shape, *self._interface.ink).astype(np.float32)
             if self._interface.kind != "detection":
                 return example_of(picture, shape)[0]
             return resize(picture if isinstance(picture, np.ndarray) else rgb_of(picture), shape[0], shape[1])
@@ -189,7 +193,7 @@ def encoded(interface: ModelInterface, form: Form | None, inputs: Inputs, words:
     if isinstance(inputs, Table):
         return _of_table(interface, form, inputs, words)
     if not isinstance(inputs, np.ndarray):
-        if interface.takes != "pictures":
+        if interface.takes != "pictures" and interface.ink is None:
             raise not_taken(interface, "images")
         return Encoded(Examples(inputs, interface))
     if inputs.dtype.kind not in "fiub":

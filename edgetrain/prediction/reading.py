@@ -101,7 +101,7 @@ def instances_of(
     is_named = isinstance(instances[0], Mapping)
     if is_named and interface.takes == "rows":
         return _rows(interface, instances, rows, where, first)
-    if is_named and interface.takes == "pictures":
+    if is_named and (interface.takes == "pictures" or interface.ink is not None):
         return [_picture(interface, instance, row) for instance, row in zip(instances, rows, strict=True)]
     if interface.takes == "rows" and any(column.kind != "number" for column in interface.columns):
         raise InputInvalid(f"{rows[0]} is not an object: expected {expected(interface)}")

@@ -73,7 +73,7 @@ const REVIEWING = { 403: "not-a-reviewer", 404: "feedback-gone", 409: "already-r
 
 export class Api {
   constructor(
-    private readonly url: string,
+    readonly url: string,
     private readonly signer: Signer,
     private readonly fetching: typeof fetch = (...request) => fetch(...request),
     private readonly online: () => boolean = () => navigator.onLine,

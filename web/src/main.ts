@@ -6,7 +6,7 @@ import type { Context } from "./console/screen";
 import { Detectors } from "./detectors";
 import { failureOf, networkFailure } from "./failures";
 import { Learn } from "./learn/learn";
-import type { PlaceName } from "./links";
+import { type PlaceName, parseLink } from "./links";
 import { block, button } from "./page/elements";
 import { Notice } from "./page/notice";
 import { type Place, Places } from "./places";
@@ -17,6 +17,7 @@ import { Session } from "./signin/session";
 
 /** Storage key of the place that was shown before sign-in. */
 const PLACE = "edgetrain.place";
+const HOME_TITLE = "Federated training";
 
 async function start(): Promise<void> {
   let session: Session | null = null;
@@ -49,13 +50,15 @@ async function start(): Promise<void> {
     await finishSignIn(session, notice);
     const signedIn = session.signedIn;
     block("welcome").hidden = signedIn;
+    block("how-it-works").hidden = signedIn;
     button("sign-out").hidden = !signedIn;
     const api = new Api(config.apiUrl, session);
     const learn = new Learn(api, notice, signedIn);
+    const context = { api, notice, rights: rightsOf(session.groups) };
     new Places([
-      { name: "home", title: "Federated training" },
+      signedIn ? overviewPlace(context) : { name: "home", title: HOME_TITLE },
       { name: "learn", title: "Teach a model your handwriting", entered: () => learn.enter() },
-      ...(signedIn ? placesFor(config, { api, notice, rights: rightsOf(session.groups) }) : []),
+      ...(signedIn ? placesFor(config, context) : []),
     ]);
   } catch (error) {
     notice.show(failureOf(error), () => location.reload());
@@ -90,8 +93,14 @@ function placesFor({ tasks }: Config, context: Context): readonly Place[] {
   return places;
 }
 
-/** Return a place of the console, whose code is loaded when it is first needed. */
-function consolePlace(name: PlaceName, title: string, context: Context): Place {
+/** Return the first screen of a signed-in user. It is also shown for a link to a place that the user may not open. */
+function overviewPlace(context: Context): Place {
+  const place = consolePlace("home", HOME_TITLE, context, "home-state");
+  return { ...place, entered: () => place.entered?.(parseLink("#overview")) };
+}
+
+/** Return a place of the console, whose code is loaded when it is first needed. Its view fills the element with the id `root`. */
+function consolePlace(name: PlaceName, title: string, context: Context, root = `at-${name}`): Place {
   let visit = new AbortController();
   return {
     name,
@@ -100,7 +109,7 @@ function consolePlace(name: PlaceName, title: string, context: Context): Place {
       visit = new AbortController();
       const { signal } = visit;
       import("./console/console").then(
-        ({ open }) => (signal.aborted ? undefined : open(link, context, signal)),
+        ({ open }) => (signal.aborted ? undefined : open(link, block(root), context, signal)),
         // Browsers remember an import that has failed, so only a reload tries again.
         (error: unknown) => context.notice.show(networkFailure(error, navigator.onLine), () => location.reload()),
       );
@@ -108,7 +117,7 @@ function consolePlace(name: PlaceName, title: string, context: Context): Place {
     left: () => {
       visit.abort();
       context.notice.clear();
-      block(`at-${name}`).replaceChildren();
+      block(root).replaceChildren();
     },
   };
 }

@@ -79,6 +79,19 @@ export async function pictureOfFile(file: File, purpose = FOR_DETECTION): Promis
   }
 }
 
+/** Read the pixels of an image's file, scaled down as for the service. Throws `Failure`. */
+export async function pixelsOfFile(file: File): Promise<ImageData> {
+  const { blob, width, height } = await pictureOfFile(file, { side: DETECTION_SIDE, bytes: FILE_BYTES, exact: true });
+  const context = Object.assign(document.createElement("canvas"), { width, height }).getContext("2d");
+  if (context === null) {
+    throw new Failure("picture-too-large");
+  }
+  const bitmap = await createImageBitmap(blob);
+  context.drawImage(bitmap, 0, 0);
+  bitmap.close();
+  return context.getImageData(0, 0, width, height);
+}
+
 /** Decode an image and turn it upright, as its EXIF data say. Safari before 17 always does so, and rejects the option. */
 export async function upright(file: Blob, options: ImageBitmapOptions = {}): Promise<ImageBitmap> {
   try {

@@ -37,11 +37,13 @@ def plan_run(
         return fresh(RunPlan(refusal=_text(error), is_name_taken=is_taken))
     estimated = no_estimate = None
     try:
-        found = estimate(planned) if planned.run.input.functions else None
+        found = estimate(planned) if planned.run.input.functions and planned.run.input.rounds else None
     except PermanentError as error:
         no_estimate = _text(error)
     else:
-        if found is None:
+        if planned.run.input.is_evaluation:
+            no_estimate = "it has no rounds"
+        elif found is None:
             no_estimate = "time and cost depend on the devices or sites, and are only estimated for Lambda clients"
         else:
             estimated = Estimate(

@@ -122,6 +122,7 @@ def _chosen(interface: ModelInterface, folder: Path) -> tuple[list[Path], list[s
         "pictures": [[*filter(is_picture_file, files)], ending_in(*ARRAY_ENDINGS)],
         "arrays": [ending_in(*ARRAY_ENDINGS), ending_in(*JSON_ENDINGS)],
     }[interface.takes]
+    kinds += [] if interface.ink is None else [[*filter(is_picture_file, files)]]
     found = next(filter(None, kinds), None)
     if found is None:
         raise UsageError(

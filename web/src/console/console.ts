@@ -1,16 +1,18 @@
-/** The console: runs, central trainings, models, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
+/** The console: the overview, runs, central trainings, models, predictions, devices, sites and changes. The app loads it when one of them is first opened. */
 
 import "./console.css";
 import "./chart.css";
 import "./forms.css";
 import "./table.css";
 import type { Link, PageName } from "../links";
-import { block } from "../page/elements";
 import { showPredict } from "../predict/predict";
 import { showChanges } from "./changes_view";
 import { showDevices } from "./fleet/devices_view";
 import { showSites } from "./fleet/sites_view";
 import { showModels } from "./models/models_view";
+import { showVersion } from "./models/version_view";
+import { parseVersion } from "./models/words";
+import { showOverview } from "./overview";
 import { showNewRun } from "./runs/new_run";
 import { showRuns } from "./runs/run_list";
 import { showRun } from "./runs/run_view";
@@ -20,11 +22,17 @@ import { showTraining, showTrainings } from "./trainings_view";
 type View = (screen: Screen, names: readonly string[]) => Promise<void>;
 
 const VIEWS: Partial<Record<PageName, View>> = {
+  overview: showOverview,
   runs: (screen, [id]) => (id === undefined ? showRuns(screen, []) : showRun(screen, id)),
   compare: showRuns,
   "new-run": (screen, [like]) => (screen.rights.runs ? showNewRun(screen, like ?? null) : showRuns(screen, [])),
   trainings: (screen, [id]) => (id === undefined ? showTrainings(screen) : showTraining(screen, id)),
-  models: (screen, [task]) => showModels(screen, task ?? null),
+  models: (screen, [task, name = ""]) => {
+    const version = parseVersion(name);
+    return task === undefined || version === null
+      ? showModels(screen, task ?? null)
+      : showVersion(screen, task, version);
+  },
   predict: (screen, [task]) => showPredict(screen, task ?? null),
   devices: showDevices,
   sites: showSites,
@@ -32,8 +40,13 @@ const VIEWS: Partial<Record<PageName, View>> = {
 };
 
 /** Show the view that a link names, until `signal` is aborted. */
-export async function open({ place, page, names }: Link, context: Context, signal: AbortSignal): Promise<void> {
-  const screen = new Screen(block(`at-${place}`), context, signal);
+export async function open(
+  { page, names }: Link,
+  root: HTMLElement,
+  context: Context,
+  signal: AbortSignal,
+): Promise<void> {
+  const screen = new Screen(root, context, signal);
   await screen.load(async () =>
     VIEWS[page]?.(screen, names).catch((error: unknown) => {
       screen.show(); // it is no longer loading

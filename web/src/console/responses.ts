@@ -56,23 +56,77 @@ export const Quality = record({
   task: anyText,
   model: anyText,
   min_score: number,
-  chosen_on: oneOf("validation", "test", "base", "nothing"),
+  chosen_on: oneOf("validation", "test", "base", "nothing", "version"),
   test: Findings,
-  tested_by: orElse(oneOf("cloud", "devices", "sites"), "cloud"),
+  tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
   training: optional(Findings),
   unmeasured: optional(oneOf("remote", "private", "earlier")),
 });
 export type Quality = Read<typeof Quality>;
 
+export const ClassCounts = record({
+  examples: number,
+  answers: number,
+  right: number,
+});
+export type ClassCounts = Read<typeof ClassCounts>;
+
+export const NumberErrors = record({
+  mean: number,
+  deviation: number,
+  rmse: number,
+  bias: number,
+  mae: optional(number),
+  p90: optional(number),
+});
+export type NumberErrors = Read<typeof NumberErrors>;
+
+export const WorstExample = record({
+  row: number,
+  truth: anyText,
+  answer: anyText,
+});
+export type WorstExample = Read<typeof WorstExample>;
+
+export const Assessment = record({
+  metric: anyText,
+  examples: number,
+  tested_by: orElse(oneOf("cloud", "devices", "sites", "files"), "cloud"),
+  scores: mapOf(number),
+  baseline: mapOf(number),
+  constant: optional(anyText),
+  intervals: mapOf(listOf(number)),
+  classes: mapOf(ClassCounts),
+  never_given: orElse(listOf(anyText), []),
+  confusion: mapOf(mapOf(number)),
+  numbers: mapOf(NumberErrors),
+  worst: orElse(listOf(WorstExample), []),
+});
+export type Assessment = Read<typeof Assessment>;
+
 export const Verdict = record({
   is_poor: flag,
   summary: anyText,
-  training: anyText,
+  training: optional(anyText),
   advice: optional(anyText),
   warning: optional(anyText),
   quality: optional(Quality),
+  assessment: optional(Assessment),
+  remarks: orElse(listOf(anyText), []),
 });
 export type Verdict = Read<typeof Verdict>;
+
+export const Comparison = record({
+  version: number,
+  other_version: number,
+  metric: optional(anyText),
+  value: optional(number),
+  other_value: optional(number),
+  is_same_data: orElse(flag, false),
+  is_worse: orElse(flag, false),
+  summary: anyText,
+});
+export type Comparison = Read<typeof Comparison>;
 
 export const Version = record({
   version: number,
@@ -86,6 +140,7 @@ export const Version = record({
   epsilon: optional(Epsilon),
   audience: optional(anyText),
   verdict: optional(Verdict),
+  comparison: optional(Comparison),
 });
 export type Version = Read<typeof Version>;
 
@@ -113,6 +168,7 @@ export const RolloutDocument = record({
   halts_at: number,
   notice: optional(anyText),
   warning: optional(anyText),
+  comparison: optional(Comparison),
 });
 export type RolloutDocument = Read<typeof RolloutDocument>;
 

@@ -4,7 +4,7 @@ import { linkTo } from "../links";
 import { make } from "../page/elements";
 import { counted } from "../page/words";
 import { chart, sample } from "./chart";
-import { VERDICT_TITLE, verdictParagraphs } from "./models/verdict";
+import { VERDICT_TITLE, verdictParts } from "./models/verdict";
 import { measured, moment, plain } from "./numbers";
 import { badge, card, code, type Figure, facts, figures, hint, link, type Tone, toolbar } from "./parts";
 import { request } from "./readers";
@@ -87,7 +87,7 @@ export async function showTraining(screen: Screen, id: string): Promise<void> {
       make("p", { id: "training-status" }, badge(...STATUSES[status]), " ", why ?? WITHOUT_OUTCOME[status] ?? ""),
       hint("To write its report: ", code(`edgetrain report ${id}`)),
     ),
-    verdict !== null && card(VERDICT_TITLE, ...verdictParagraphs(verdict)),
+    verdict !== null && card(VERDICT_TITLE, ...verdictParts(verdict)),
     history.length > 0 && card("Training results", ...curves(training)),
     card("Settings", facts(settingsOf(training.input))),
   );

@@ -4,11 +4,14 @@ import { card, field, hint, newId } from "../console/parts";
 import { Failure, inputFailure, messageFor } from "../failures";
 import { FILE_BYTES } from "../limits";
 import { type Child, make } from "../page/elements";
+import { pixelsOfFile } from "../picture";
 import { examplesOfJson, examplesOfNpy, isNpy, wanted } from "../prediction/arrays";
+import { drawCharacter } from "../prediction/characters";
 import { decoded, readCsv } from "../tables/csv";
 import { listed } from "../tables/text";
 import type { Input } from "./asking";
 import type { InputColumn, ServedTask } from "./responses";
+import { sampleArray } from "./samples";
 
 /** An input that the user has given. It is read when it is needed, and again for each further answer. */
 export interface Given {
@@ -64,7 +67,7 @@ export function chooser(text: string, accept: string, chosen: (file: File) => vo
   return [make("label", { className: "button" }, text, input), new Problem(input)];
 }
 
-export function rowsInput({ columns }: ServedTask, give: Give): HTMLElement {
+export function rowsInput({ columns, example }: ServedTask, give: Give): HTMLElement {
   const names = columns.map(({ name }) => name);
   const fields = columns.map(columnField);
   const [choose, ofFile] = fileChooser("Choose a CSV file", ".csv,.tsv,.txt,text/csv", give, (bytes) =>
@@ -78,10 +81,15 @@ export function rowsInput({ columns }: ServedTask, give: Give): HTMLElement {
       (fields[names.indexOf(failure.facts.column ?? "")]?.problem ?? ofForm).show(failure);
     give({ file: null, read: async () => table, refused });
   };
+  const sample = sampleButton(() => {
+    for (const [at, { input }] of fields.entries()) {
+      input.value = String(example?.[names[at] ?? ""] ?? "");
+    }
+  });
   return inputCard(
     submitted,
     make("div", { className: "fields" }, ...fields.map(({ element }) => element)),
-    make("div", { className: "actions" }, submit, choose),
+    make("div", { className: "actions" }, submit, sample, choose),
     ofForm.element,
     ofFile.element,
     hint(`The first line of a file names its columns: ${listed(names)}.`),
@@ -108,7 +116,28 @@ export function arraysInput(task: ServedTask, give: Give): HTMLElement {
     const typed = text.value;
     give({ file: null, read: async () => examplesOfJson(task, typed), refused: problem.show });
   };
-  return inputCard(submitted, element, make("div", { className: "actions" }, predictButton(), choose), ofFile.element);
+  const sample = sampleButton(() => {
+    text.value = JSON.stringify(sampleArray(task));
+  });
+  const { ink } = task;
+  const [chooseImage, ofImage] = chooser("Choose an image of a character", "image/*", (file) => {
+    const read = async () => {
+      const example = drawCharacter(await pixelsOfFile(file), task.shape, ink ?? []);
+      text.value = JSON.stringify(example, (_, value) =>
+        typeof value === "number" ? Number(value.toFixed(2)) : value,
+      );
+      return examplesOfJson(task, JSON.stringify(example));
+    };
+    give({ file: file.name, read, refused: ofImage.show });
+  });
+  const actions = make("div", { className: "actions" }, predictButton(), sample, ink !== null && chooseImage, choose);
+  return inputCard(submitted, element, actions, ofFile.element, ofImage.element);
+}
+
+function sampleButton(fillIn: () => void): HTMLElement {
+  const button = make("button", { type: "button" }, "Fill in a sample");
+  button.addEventListener("click", fillIn);
+  return button;
 }
 
 function inputCard(submitted: () => void, ...children: readonly Child[]): HTMLElement {

@@ -1,7 +1,7 @@
 /** The tab Predict: try any served model, on the service or on this device. */
 
 import "./predict.css";
-import { card, code, field, hint, menu, newId, statusLine } from "../console/parts";
+import { card, code, command, field, hint, menu, newId, statusLine } from "../console/parts";
 import type { Screen } from "../console/screen";
 import { Failure, failureOf } from "../failures";
 import { PATIENCE_MILLISECONDS } from "../limits";
@@ -19,10 +19,13 @@ import { arraysInput, type Given, Problem, rowsInput } from "./inputs";
 import { type OnDevice, startOnDevice } from "./on_device";
 import { pictureInput } from "./picture_input";
 import type { ServedTask } from "./responses";
+import { curlCommand } from "./samples";
 import { askService, servedTask, servedTasks } from "./service";
 
 /** Storage key of the switch. It holds for the tab, so that input is not sent after a reload or a change of the model. */
 const ON_DEVICE = "edgetrain.predict-on-device";
+const STAYS = "Your input is not sent. The model is downloaded once.";
+const IS_SENT = "Your input is sent to the service. Switch this on to keep it in this browser.";
 const BEFORE = "The answer will appear here.";
 
 export async function showPredict(screen: Screen, name: string | null): Promise<void> {
@@ -45,7 +48,21 @@ export async function showPredict(screen: Screen, name: string | null): Promise<
   const task = await servedTask(screen.api, chosen);
   const trial = new Trial(screen, task);
   const about = field("Model", choice, `${task.title}. Version ${task.version} is live.`);
-  screen.show(make("section", { className: "card model-choice" }, about, trial.where), trial.element);
+  screen.show(
+    make("section", { className: "card model-choice" }, about, trial.where),
+    trial.element,
+    card(
+      "From a program",
+      hint(
+        "An operator creates a token with ",
+        code("edgetrain users add NAME --scopes predict"),
+        " and ",
+        code("edgetrain token NAME"),
+        ".",
+      ),
+      command(curlCommand(new URL(screen.api.url, location.href).href, task)),
+    ),
+  );
 }
 
 /** One model's input and answer. */
@@ -53,6 +70,7 @@ class Trial {
   readonly element: HTMLElement;
   readonly where: HTMLElement;
   readonly #switch = make("input", { type: "checkbox", role: "switch" });
+  readonly #whereWords = hint();
   readonly #status = statusLine("prediction-status");
   readonly #progress = make("progress", { max: 1, ariaLabel: "Progress", hidden: true });
   readonly #answer = make("div", { className: "answer" });
@@ -75,7 +93,7 @@ class Trial {
     this.#stage = picture?.stage ?? null;
     const input = picture?.element ?? (task.takes === "rows" ? rowsInput : arraysInput)(task, give);
     fill(this.element, input, card("Answer", this.#status, this.#progress, this.#answer));
-    const about = hint("Your input is not sent. The model is downloaded once.");
+    const about = this.#whereWords;
     about.id = newId();
     this.#switch.setAttribute("aria-describedby", about.id);
     this.#switch.checked = sessionStorage.getItem(ON_DEVICE) === "true";
@@ -106,6 +124,7 @@ class Trial {
   }
 
   #refresh(): void {
+    setText(this.#whereWords, this.#switch.checked ? STAYS : IS_SENT);
     void this.screen.change(() => this.screen.load(() => this.#answerIt()));
   }
 

@@ -64,6 +64,7 @@ export const ServedTask = record({
   missing: listOf(anyText),
   steps: listOf(number),
   x_range: optional(listOf(number)),
+  ink: optional(listOf(number)),
   example: optional(fields),
   most_instances: number,
   version: number,

@@ -32,6 +32,19 @@ export class Models {
     );
   }
 
+  /** Fetch one version; null if it does not exist. With `beside`, it has its comparison with that version. */
+  async version(task: string, number: number, beside: number | null = null): Promise<Version | null> {
+    const query =
+      path`/models/${task}/versions?limit=1&next=${number + 1}` + (beside === null ? "" : path`&beside=${beside}`);
+    const { versions } = await request(this.api, query, responses.Versions);
+    return versions.find(({ version }) => version === number) ?? null;
+  }
+
+  /** Fetch a version's result beside that of the one in use, if there is one. */
+  async compare(task: string, number: number, inUse: number | null): Promise<responses.Comparison | null> {
+    return inUse === null ? null : ((await this.version(task, number, inUse))?.comparison ?? null);
+  }
+
   /** Begin to serve a version on the task's endpoint. `force` allows one that is worse than a constant answer. */
   promote(task: string, version: number, force: boolean): Promise<Promotion> {
     const kinds = { worse_than_constant: "worse-than-constant" } as const;

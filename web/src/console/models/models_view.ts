@@ -9,8 +9,8 @@ import { unitWords } from "../runs/words";
 import type { Screen } from "../screen";
 import { type Column, Table } from "../table";
 import { type Catalogue, type Model, Models, type Rollout, type Version } from "./models";
-import { askPromotion, askRollback, askRollout, showDetails, showFiles } from "./version_dialogs";
-import { metricsOf, modelFigures, originOf, rolloutWords, usesOf, withWarning } from "./words";
+import { askPromotion, askRollback, askRollout, showFiles } from "./version_dialogs";
+import { linkToVersion, metricsOf, modelFigures, originOf, rolloutWords, usesOf, withWarning } from "./words";
 
 /** Show a task's versions; by default those of the first task. */
 export async function showModels(screen: Screen, task: string | null): Promise<void> {
@@ -112,7 +112,7 @@ class ModelView {
       this.#mayRollOut &&
         isUsable &&
         tool("Roll out", async () => this.#rolled(await askRollout(screen, this.models, this.model, row))),
-      tool("Details", () => showDetails(screen, model.task, row)),
+      tool("Details", async () => screen.go(linkToVersion(model.task, row.version))),
       tool("Download", () => showFiles(screen, model.task, row)),
     );
   }
@@ -144,7 +144,7 @@ class ModelView {
       setText(
         this.#status,
         withWarning(
-          `Version ${rollout.version} is rolled out ${rolloutWords(rollout)}. Devices get it when they next ask.`,
+          `Version ${rollout.version} is ${rolloutWords(rollout)}. Devices get it when they next ask.`,
           rollout,
         ),
       );

@@ -1,33 +1,102 @@
-/** Shows how good a detector is. The API writes the sentences. */
+/** Shows how good a model is. The API writes the sentences. */
 
 import { make } from "../../page/elements";
+import { measured, plain } from "../numbers";
 import { code } from "../parts";
-import type { Verdict } from "../responses";
+import type { Assessment, Comparison, Verdict } from "../responses";
+import { type Column, Table } from "../table";
 
 export const VERDICT_TITLE = "How good it is";
 
-/** Create a paragraph for each sentence of a verdict. Its summary stands out if the detector is poor. */
-export function verdictParagraphs({ is_poor: isPoor, summary, training, advice }: Verdict): readonly HTMLElement[] {
-  return [
-    paragraph(summary, isPoor ? "warning" : ""),
-    paragraph(training),
-    ...(advice === null ? [] : [paragraph(advice)]),
-  ];
+/** Create a paragraph for each sentence of a verdict, and its tables. The summary of a poor detector includes its warning. */
+export function verdictParts(verdict: Verdict): readonly HTMLElement[] {
+  const { is_poor: isPoor, summary, training, warning, advice, remarks, assessment } = verdict;
+  const sentences = [training, advice, ...remarks].flatMap((one) => (one === null ? [] : [paragraph(one)]));
+  if (assessment === null) {
+    return [paragraph(summary, isPoor ? "warning" : ""), ...sentences];
+  }
+  const warnings = warning === null ? [] : [paragraph(warning, "warning")];
+  return [paragraph(summary), ...warnings, ...sentences, ...tabulate(assessment)];
 }
 
-/** Create what an operator reads before a version goes live: the warning if it is a poor detector, or else the summary. */
-export function beforeGoingLive(verdict: Verdict | null): readonly HTMLElement[] {
+/** Create what an operator reads before a version goes live: its result beside that of the one in use, and its warning or summary. */
+export function beforeGoingLive(verdict: Verdict | null, comparison: Comparison | null = null): readonly HTMLElement[] {
+  const compared = comparison === null ? [] : [paragraph(comparison.summary, comparison.is_worse ? "warning" : "")];
   if (verdict === null) {
-    return [];
+    return compared;
   }
-  return [verdict.warning === null ? paragraph(verdict.summary) : paragraph(verdict.warning, "warning")];
+  return [...compared, verdict.warning === null ? paragraph(verdict.summary) : paragraph(verdict.warning, "warning")];
 }
 
 /** Create a paragraph in which the parts between backticks are code. No line ends before a per cent sign. */
-function paragraph(sentence: string, look = ""): HTMLElement {
+export function paragraph(sentence: string, look = ""): HTMLElement {
   const parts = sentence
     .replaceAll(" %", "\u00a0%")
     .split("`")
     .map((part, index) => (index % 2 === 1 ? code(part) : part));
   return make("p", { className: look }, ...parts);
+}
+
+function tabulate({ classes, confusion, numbers }: Assessment): readonly HTMLElement[] {
+  const share = (part: number, whole: number) => (whole === 0 ? "-" : measured(part / whole, true));
+  const recall = ({ right, examples }: { right: number; examples: number }) => (examples === 0 ? 2 : right / examples);
+  const weakestFirst = [...classes].sort(([, one], [, other]) => recall(one) - recall(other));
+  const names = [...new Set([...confusion.keys(), ...classes.keys()])];
+  const orNull = (value: number | null) => (value === null ? null : plain(value));
+  return [
+    ...titledTable("Results by class", "Class", weakestFirst, [
+      ["Examples", ({ examples }) => plain(examples)],
+      ["Recall", ({ right, examples }) => share(right, examples)],
+      ["Answers", ({ answers }) => plain(answers)],
+      ["Precision", ({ right, answers }) => share(right, answers)],
+    ]),
+    ...titledTable(
+      "Confusion matrix: the answers for each correct class",
+      "Correct",
+      [...confusion],
+      names.map((name) => [name, (answers, truth) => countCell(answers.get(name) ?? 0, name === truth)]),
+    ),
+    ...titledTable(
+      "Errors of each number",
+      "Number",
+      [...numbers],
+      [
+        ["Mean", ({ mean }) => plain(mean)],
+        ["Standard deviation", ({ deviation }) => plain(deviation)],
+        ["RMSE", ({ rmse }) => plain(rmse)],
+        ["Mean error", ({ bias }) => plain(bias)],
+        ["Mean absolute error", ({ mae }) => orNull(mae)],
+        ["9 of 10 errors within", ({ p90 }) => orNull(p90)],
+      ],
+    ),
+  ];
+}
+
+function countCell(count: number, isRight: boolean): HTMLElement {
+  const look = isRight ? "right" : "wrong";
+  return make("span", { className: count === 0 ? "none" : look }, plain(count));
+}
+
+/** Create a heading, and a table with a row for each name that scrolls sideways if it is wide; nothing if there are no rows. */
+function titledTable<Value>(
+  title: string,
+  first: string,
+  rows: readonly (readonly [string, Value])[],
+  cells: readonly (readonly [title: string, cell: (value: Value, name: string) => HTMLElement | string | null])[],
+): readonly HTMLElement[] {
+  type Row = readonly [string, Value];
+  const columns: Column<Row>[] = [
+    { title: first, cell: ([name]) => name },
+    ...cells.map(([heading, cell]): Column<Row> => {
+      return { title: heading, look: "number", cell: ([name, value]) => cell(value, name) };
+    }),
+  ];
+  const table = new Table(title, columns, ([name]) => name, { stacks: false });
+  table.show(rows);
+  const frame = make(
+    "div",
+    { className: "results-table", role: "group", ariaLabel: title, tabIndex: 0 },
+    table.element,
+  );
+  return rows.length === 0 ? [] : [make("h3", {}, title), frame];
 }

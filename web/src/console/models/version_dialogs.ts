@@ -1,4 +1,4 @@
-/** The dialogs about one version: its details, its files, and the questions before it goes into use. */
+/** The dialogs about one version: its files, and the questions before it goes into use. */
 
 import { downloadChecked } from "../../device/store";
 import { Failure, failureOf, messageFor } from "../../failures";
@@ -8,27 +8,11 @@ import { saveFile } from "../../page/saving";
 import { percent } from "../../page/words";
 import { ask, tell } from "../dialog";
 import { size } from "../numbers";
-import { facts, field, hint, statusLine, tick, wholeNumber } from "../parts";
-import { settingsOf } from "../runs/words";
+import { field, hint, statusLine, tick, wholeNumber } from "../parts";
+import type { Comparison } from "../responses";
 import type { Screen } from "../screen";
 import type { Model, Models, Promotion, Rollout, Version } from "./models";
-import { beforeGoingLive, VERDICT_TITLE, verdictParagraphs } from "./verdict";
-import { metricsOf } from "./words";
-
-export function showDetails({ signal }: Screen, task: string, version: Version): Promise<void> {
-  const { quality: _, client_means: _means, ...lineage } = version.lineage; // the verdict and the metrics have them in words
-  const parts = [
-    ["Metrics", metricsOf(version)],
-    ["Lineage", settingsOf(lineage)],
-    [
-      "What its epsilon has to cover",
-      version.privacy.map(({ name, state, why }) => [name, `${state}: ${why}`] as const),
-    ],
-  ] as const;
-  const content = parts.flatMap(([title, rows]) => (rows.length === 0 ? [] : [make("h3", {}, title), facts(rows)]));
-  const verdict = version.verdict ? [make("h3", {}, VERDICT_TITLE), ...verdictParagraphs(version.verdict)] : [];
-  return tell(`Version ${version.version} of ${task}`, [...verdict, ...content], [], signal);
-}
+import { beforeGoingLive } from "./verdict";
 
 /** Offer a version's files. Each is checked against its SHA-256 before it is saved. */
 export function showFiles({ api, signal }: Screen, task: string, { version, files }: Version): Promise<void> {
@@ -62,13 +46,14 @@ export function showFiles({ api, signal }: Screen, task: string, { version, file
   );
 }
 
-export function askPromotion(
+export async function askPromotion(
   { signal }: Screen,
   models: Models,
   { task, endpoint }: Model,
   { version, audience, verdict }: Version,
 ): Promise<Promotion | null> {
   const served = endpoint?.version ?? null;
+  const comparison = await models.compare(task, version, served);
   const force = make("input");
   const forcing = tick("Promote it anyway", force);
   forcing.hidden = true;
@@ -80,25 +65,30 @@ export function askPromotion(
   const back =
     served === null ? "" : ` Version ${served} answers until then, and you can return to it by promoting it again.`;
   const content = [
-    ...beforeGoingLive(verdict),
-    make("p", {}, `The endpoint tests version ${version}, and then answers all requests with it.${back}`),
+    ...beforeGoingLive(verdict, comparison),
+    make("p", {}, `The endpoint checks that version ${version} runs, and then answers all requests with it.${back}`),
     ...(audience ? [make("p", {}, audience)] : []),
     forcing,
+    confirmWorse(comparison),
   ];
   return ask({ title: `Promote version ${version} of ${task}?`, content, action: "Promote", work }, signal);
 }
 
-export function askRollout(
+export async function askRollout(
   { signal }: Screen,
   models: Models,
   { task, rollout }: Model,
   { version, verdict }: Version,
 ): Promise<Rollout | null> {
   const share = wholeNumber(rollout === null || rollout.version === version ? 100 : 10, 1, 100);
+  const comparison = await models.compare(task, version, replacedOnDevices(rollout, version));
   const content = [
-    ...beforeGoingLive(verdict),
+    ...beforeGoingLive(verdict, comparison),
     field("Per cent of the devices", share, "A larger share includes the devices of a smaller one."),
-    hint("Each device tests the version before it uses it. The roll-out halts by itself if it fails on too many."),
+    hint(
+      "Each device checks that the version runs before it uses it. The roll-out halts by itself if it fails on too many.",
+    ),
+    confirmWorse(comparison),
   ];
   const work = () => models.rollOut(task, version, share.valueAsNumber);
   return ask({ title: `Roll out version ${version} of ${task}?`, content, action: "Roll out", work }, signal);
@@ -118,5 +108,20 @@ export function askRollback(
   return ask(
     { title: `Roll back ${task}?`, content, action: "Roll back", work: () => models.rollBack(task, rollout) },
     signal,
+  );
+}
+
+/** Return the version that devices run in place of a new one (`_settled` in `edgetrain/stores/fleet/rollouts.py`). */
+function replacedOnDevices(rollout: Rollout | null, version: number): number | null {
+  const isWhole = rollout?.state === "ROLLING" && rollout.percent === 100;
+  const settled = (isWhole ? rollout.version : rollout?.previous_version) ?? null;
+  return settled === version ? null : settled;
+}
+
+/** Create the box that an operator has to tick before a version replaces a better one. */
+function confirmWorse(comparison: Comparison | null): HTMLElement | false {
+  return (
+    comparison?.is_worse === true &&
+    tick(`Replace version ${comparison.other_version} all the same`, make("input", { required: true }))
   );
 }

@@ -34,17 +34,29 @@ export function rolloutWords({
   version,
   previous_version: previous,
   percent,
+  chosen,
   halts_at: haltsAt,
 }: Rollout): string {
   if (state === "HALTED") {
     return `version ${version} was halted after it failed on ${counted(haltsAt, "device")}`;
   }
-  return percent === 100
-    ? "on all devices"
-    : `on ${percent}\u00a0% of the devices; the others have ${versionWords(previous)}`;
+  const offered = `offered to ${percent}\u00a0% of the devices (${plain(chosen)} at the roll-out)`;
+  return percent === 100 ? offered : `${offered}, and the others get ${versionWords(previous)}`;
 }
 
-/** Add to a sentence about a promotion or a roll-out its warning, if the version is a poor detector. */
+/** The name of a version in a link. No task has a name with a dot. */
+const VERSION_NAME = /^v\.([1-9][0-9]{0,7})$/;
+
+export function linkToVersion(task: string, version: number): string {
+  return linkTo("models", task, `v.${version}`);
+}
+
+/** Return the version that a link's name stands for, or null. */
+export function parseVersion(name: string): number | null {
+  return VERSION_NAME.test(name) ? Number(name.slice(2)) : null;
+}
+
+/** Add to a sentence about a promotion or a roll-out its warning, if it has one. */
 export function withWarning(sentence: string, { warning }: { readonly warning: string | null }): string {
   return warning ? `${sentence} ${warning}` : sentence;
 }
@@ -55,7 +67,7 @@ export function usesOf({ endpoint, rollout }: Model, version: number): readonly 
   const onDevices =
     (rolling && rollout.version === version) ||
     (rollout?.previous_version === version && (!rolling || rollout.percent < 100));
-  return [...(endpoint?.version === version ? ["served"] : []), ...(onDevices ? ["on devices"] : [])];
+  return [...(endpoint?.version === version ? ["served"] : []), ...(onDevices ? ["rolled out"] : [])];
 }
 
 /** Return the name and value of each metric, the main one first. */

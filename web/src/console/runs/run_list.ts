@@ -136,7 +136,11 @@ const COLUMNS: readonly Column<Run>[] = [
   { title: "Status", cell: ({ status }) => badge(...STATUSES[status]) },
   { title: "Task", cell: ({ task }) => task },
   { title: "Strategy", cell: ({ strategy }) => strategy },
-  { title: "Rounds", look: "number", cell: ({ rounds_done: done, rounds }) => `${plain(done)} of ${plain(rounds)}` },
+  {
+    title: "Rounds",
+    look: "number",
+    cell: ({ rounds_done: done, rounds }) => (rounds === 0 ? "only measures" : `${plain(done)} of ${plain(rounds)}`),
+  },
   { title: "Result", cell: resultCell },
   { title: "Privacy", cell: privacyBadges },
   { title: "Started", cell: ({ started_at: started }) => moment(started) },

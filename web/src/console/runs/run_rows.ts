@@ -7,7 +7,9 @@ const [SUGGESTED, SUGGESTED_ROUNDS] = [4, 200];
 
 /** Return the newest runs with results, of the newest such run's task. */
 export function suggested(runs: readonly Run[]): readonly string[] {
-  const measured = runs.filter(({ result, rounds_done: done }) => result !== null && done <= SUGGESTED_ROUNDS);
+  const measured = runs.filter(
+    ({ result, rounds_done: done }) => result !== null && done > 0 && done <= SUGGESTED_ROUNDS,
+  );
   return measured
     .filter(({ task }) => task === measured[0]?.task)
     .slice(0, SUGGESTED)

@@ -5,7 +5,7 @@ import { linkTo } from "../../links";
 import { fill, make, setText } from "../../page/elements";
 import { disconnectedWords } from "../../retrying";
 import { chart } from "../chart";
-import { VERDICT_TITLE, verdictParagraphs } from "../models/verdict";
+import { VERDICT_TITLE, verdictParts } from "../models/verdict";
 import { measured, moment, plain, timeSpan } from "../numbers";
 import { badge, card, facts, figures, hint, link, statusLine, toolbar } from "../parts";
 import type { Screen } from "../screen";
@@ -149,7 +149,7 @@ class RunView {
     const task = `Task ${run.task}${this.#details === null ? "" : `: ${this.#details.title}`}`;
     setText(
       this.#about,
-      `${task}${run.strategy === null ? "" : `. Strategy ${run.strategy}`}. Started ${moment(run.started_at)}.`,
+      `${task}${run.strategy === null || run.rounds === 0 ? "" : `. Strategy ${run.strategy}`}. Started ${moment(run.started_at)}.`,
     );
     fill(this.#badges, badge(...STATUSES[run.status]), privacyBadges(run));
     fill(this.#figures, figures(runFigures(run, rounds, this.#details)));
@@ -160,7 +160,7 @@ class RunView {
     const hadFocus = [this.#stop, this.#resume].includes(document.activeElement as HTMLButtonElement);
     this.#stop.hidden = !mayChange || run.status !== "RUNNING";
     this.#resume.hidden = !mayChange || ["RUNNING", "SUCCEEDED"].includes(run.status);
-    this.#again.hidden = !mayChange || run.strategy === null;
+    this.#again.hidden = !mayChange || run.strategy === null || run.rounds === 0;
     this.#again.href = linkTo("new-run", this.id);
     this.#again.classList.toggle("primary", run.has_diverged);
     setText(this.#advice, run.has_diverged ? DIVERGED : "");
@@ -175,14 +175,14 @@ class RunView {
     const isFirst = this.#details === null;
     this.#details = details;
     const { report, input, client, verdict } = details;
-    reveal(this.#verdict, verdict !== null && card(VERDICT_TITLE, ...verdictParagraphs(verdict)));
+    reveal(this.#verdict, verdict !== null && card(VERDICT_TITLE, ...verdictParts(verdict)));
     this.#report.hidden = report === null;
     this.#report.href = report?.url ?? "";
     this.#writeReport.hidden = report !== null || !this.screen.rights.runs;
     if (this.#watched !== null) {
       this.#showHead(this.#watched);
     }
-    if (isFirst) {
+    if (isFirst && input["rounds"] !== 0) {
       const settings = settingsOf({ ...input, client });
       const others = make(
         "details",

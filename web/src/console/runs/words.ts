@@ -25,6 +25,10 @@ export const STATUSES: Readonly<Record<Run["status"], readonly [string, Tone]>> 
 export function statusWords(run: Run, live: Live | null, now = new Date()): string {
   const { status, rounds_done: done, rounds, model_version: version, error } = run;
   const published = version === null ? "" : ` The model was published as version ${version}.`;
+  if (rounds === 0) {
+    const words = { RUNNING: "Measuring a version.", SUCCEEDED: "The version is measured.", ABORTED: "Stopped." };
+    return words[status as keyof typeof words] ?? `The version was not measured.${error === null ? "" : ` ${error}`}`;
+  }
   switch (status) {
     case "RUNNING":
       if (live === null) {
@@ -134,6 +138,10 @@ function epsilonFigure({ privacy }: Run): Figure {
 /** Return a run's headline figures. Those that its privacy hides are left out. */
 export function runFigures(run: Run, rounds: readonly Round[], details: Details | null): readonly Figure[] {
   const { result, rounds_done: done } = run;
+  if (run.rounds === 0) {
+    const version = details?.input["base_version"];
+    return typeof version === "number" ? [["measures", `version ${version}`, "without training"]] : [];
+  }
   const all: Figure[] = [["rounds", `${plain(done)} of ${plain(run.rounds)}`, STATUSES[run.status][0]]];
   if (result !== null) {
     all.unshift([

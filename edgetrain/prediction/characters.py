@@ -1,0 +1,46 @@
+"""Turn an image of one character into an example of a handwriting model. `web/src/prediction/characters.ts` is its port."""
+
+from collections.abc import Sequence
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.errors import PictureInvalid
+
+Float64 = npt.NDArray[np.float64]
+#: A pixel is ink if it differs from the paper by this share of the largest difference, which has to be this many of 255 levels.
+INK_SHARE, MIN_CONTRAST = 0.4, 32
+#: A cell is fully inked from this share of the best-covered cell's ink, so that thin strokes do not fade.
+FULL_SHARE: Final = 0.6
+
+
+def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background: float, ink: float) -> Float64:
+    """Return the image's strokes, centred in a square that they fill, as [height, width, 1] from `background` to `ink`.
+
+    The paper has the image's median brightness, so strokes may be dark or light.
+
+    Raises:
+        PictureInvalid: the image has no strokes.
+    """
+    grey = rgb.astype(np.float64).sum(2) / 3
+    contrast = np.abs(grey - np.sort(grey, axis=None)[grey.size // 2])
+    if contrast.max() < MIN_CONTRAST:
+        raise PictureInvalid("it is blank: expected one character on plain paper")
+    strokes = contrast >= INK_SHARE * contrast.max()
+    rows, columns = np.flatnonzero(strokes.any(1)), np.flatnonzero(strokes.any(0))
+    side = max(rows[-1] - rows[0], columns[-1] - columns[0]) + 1
+    down, across = (
+        _cover(size, (found[0] + found[-1] + 1 - side) / 2, side, cells)
+        for size, found, cells in zip(strokes.shape, (rows, columns), shape[:2], strict=True)
+    )
+    covered = down @ strokes @ across.T
+    return np.asarray(background + (ink - background) * np.minimum(1, covered / (FULL_SHARE * covered.max())))[
+        ..., None
+    ]
+
+
+def _cover(pixels: int, begin: float, side: float, cells: int) -> Float64:
+    """Return how much of each pixel lies in each of the cells that divide `side` pixels from `begin` on, [cells, pixels]."""
+    edges, places = begin + side * np.arange(cells + 1) / cells, np.arange(pixels)
+    return np.asarray((np.minimum(edges[1:, None], places + 1) - np.maximum(edges[:-1, None], places)).clip(0))

@@ -1,0 +1,105 @@
+/** Shows one version: how good it is, its metrics and its origin. */
+
+import { Failure } from "../../failures";
+import { linkTo } from "../../links";
+import { make } from "../../page/elements";
+import { ask } from "../dialog";
+import { moment } from "../numbers";
+import { card, code, facts, field, hint, link, menu, tick, toolbar, wholeNumber } from "../parts";
+import { Runs } from "../runs/runs";
+import { settingsOf } from "../runs/words";
+import type { Screen } from "../screen";
+import { Models, type Version } from "./models";
+import { VERDICT_TITLE, verdictParts } from "./verdict";
+import { metricsOf, originOf } from "./words";
+
+export async function showVersion(screen: Screen, task: string, number: number): Promise<void> {
+  screen.name(`Version ${number} of ${task}`);
+  const version = await new Models(screen.api).version(task, number);
+  const all = link(linkTo("models", task), "All versions", "button");
+  if (version === null) {
+    screen.show(card(`The task ${task} has no version ${number}`, make("div", { className: "actions" }, all)));
+    return;
+  }
+  const { name, link: page, words } = originOf(version);
+  const isLinked = name !== null && page !== null && (screen.rights.runs || "run_id" in version.lineage);
+  const about = make("p", { className: "lead" }, `Published ${moment(version.created_at)}: ${words}.`);
+  const canMeasure = screen.rights.runs && version.files.some((file) => file.name === "weights.safetensors");
+  // The verdict and the metrics have these entries in words.
+  const { quality: _, assessment: _assessment, client_means: _means, ...lineage } = version.lineage;
+  const parts = [
+    ["Metrics", metricsOf(version)],
+    ["Lineage", settingsOf(lineage)],
+    ["What its epsilon has to cover", version.privacy.map((one) => [one.name, `${one.state}: ${one.why}`] as const)],
+  ] as const;
+  screen.show(
+    toolbar(
+      about,
+      all,
+      isLinked && link(page, "run_id" in version.lineage ? "Its run" : "Its training", "button"),
+      canMeasure && screen.button("Measure", () => askEvaluation(screen, task, number)),
+    ),
+    version.verdict !== null && card(VERDICT_TITLE, ...verdictParts(version.verdict), worstExamplesHint(version)),
+    ...parts.map(([title, rows]) => rows.length > 0 && card(title, facts(rows))),
+  );
+}
+
+/** Say where the worst examples are. Everybody who has signed in can open this page, so it shows no test example. */
+function worstExamplesHint({ verdict, lineage, epsilon }: Version): HTMLElement | false {
+  const origin = lineage["run_id"] ?? lineage["training_id"];
+  const testedBy = (verdict?.assessment ?? verdict?.quality)?.tested_by;
+  return (
+    typeof origin === "string" &&
+    testedBy === "cloud" &&
+    epsilon === null &&
+    hint("Those who may read the data find its worst examples with ", code(`edgetrain report ${origin}`), ".")
+  );
+}
+
+/** Ask where to measure a version, start the run without rounds, and open it. */
+async function askEvaluation(screen: Screen, task: string, version: number): Promise<void> {
+  const where = menu([
+    ["cloud", "The imported test set"],
+    ["sites", "Sites"],
+    ["devices", "Devices"],
+  ]);
+  const sites = make("input", { type: "text", required: true, autocapitalize: "off", spellcheck: false });
+  const [devices, masks] = [wholeNumber(3, 1, 10_000), make("input")];
+  const ofSites = field("Names of the sites", sites, "Separated by commas. Each measures under its own policy.");
+  const [ofDevices, ofMasks] = [field("Number of devices", devices), tick("Use secure aggregation", masks)];
+  const showFields = () => {
+    ofSites.hidden = sites.disabled = where.value !== "sites";
+    ofDevices.hidden = devices.disabled = where.value !== "devices";
+    ofMasks.hidden = where.value === "cloud";
+  };
+  where.addEventListener("change", showFields);
+  showFields();
+  const work = async () => {
+    const input = {
+      task,
+      rounds: 0,
+      base_version: version,
+      ...(!ofSites.hidden && { sites: sites.value.split(",").map((site) => site.trim()) }),
+      ...(!ofDevices.hidden && { cohort: { device: devices.valueAsNumber } }),
+      ...(!ofMasks.hidden && masks.checked && { secure_aggregation: true }),
+    };
+    const runs = new Runs(screen.api);
+    const { refusal } = await runs.plan(input);
+    if (refusal !== null) {
+      throw new Failure("run-refused", { detail: refusal });
+    }
+    return runs.start(input);
+  };
+  const content = [
+    hint("Nothing is trained or published."),
+    field("Measure it on", where),
+    ofSites,
+    ofDevices,
+    ofMasks,
+  ];
+  const title = `Measure version ${version} of ${task}?`;
+  const run = await ask({ title, content, action: "Measure", work }, screen.signal);
+  if (run !== null) {
+    screen.go(linkTo("runs", run));
+  }
+}
