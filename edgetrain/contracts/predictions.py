@@ -38,7 +38,7 @@ class ModelInterface(Contract):
     steps: tuple[int, ...] = Field(description="The shape of an instance's steps, if each gets a class.")
     x_range: tuple[float, float] | None = Field(description="The smallest and the largest number of an array.")
     ink: tuple[float, float] | None = optional(
-        "For a model of handwriting: the numbers of paper and of ink. It also takes an image of one character."
+        "For the task `digits`: the numbers of paper and of ink. It also takes an image of one digit."
     )
     example: dict[str, Any] | None = Field(description="A valid instance, unless it is an array.")
     most_instances: int = Field(ge=1, description="In one request.")

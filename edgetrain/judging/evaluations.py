@@ -9,12 +9,12 @@ from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
 from edgetrain.contracts.quality import Findings, Quality, Verdict
 from edgetrain.judging.comparison import compare_metrics
-from edgetrain.judging.verdicts import add_history, verdict_of
+from edgetrain.judging.verdicts import add_history, is_clearly_better, verdict_of
 from edgetrain.text.figures import format_metric, name_metric
 
-ADVICE: Final = (
-    "If it did better when it was published, these examples differ from those it was trained on: compare their columns, units and "
-    "labels, or train on them with `--base-version`."
+CHANGED: Final = (
+    "These examples may differ from those it was trained on: compare their columns, units and labels, or train on them with "
+    "`--base-version`."
 )
 
 
@@ -33,10 +33,12 @@ def describe_evaluation(
     """Return the results of a version with their verdict, which recalls the metrics with which it was `published`."""
     verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation)
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
-    metric, remarks = main_metric(metrics), tuple[str, ...]()
+    metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice
     if metric in published:
         before = format_metric(metric, published[metric])
-        remarks = (f"When it was published, its {name_metric(metric)} was {before}.",)
+        remarks.append(f"When it was published, its {name_metric(metric)} was {before}.")
+        if metric in metrics and is_clearly_better(verdict, metric, published[metric], metrics[metric]):
+            remarks, advice = [*remarks, CHANGED], None
     baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
     return Evaluation(
         task=spec.task,
@@ -47,7 +49,7 @@ def describe_evaluation(
         metrics_deviation=deviation,
         baseline=quality.baseline if isinstance(quality, Assessment) else baseline,
         classes={} if quality is None else {**(quality.test if isinstance(quality, Quality) else quality).classes},
-        verdict=verdict.model_copy(update={"training": None, "advice": verdict.advice and ADVICE, "remarks": remarks}),
+        verdict=verdict.model_copy(update={"training": None, "advice": advice, "remarks": tuple(remarks)}),
         notes=tuple(notes),
     )
 

@@ -59,6 +59,13 @@ def is_private(manifest: Manifest) -> bool:
     return not manifest.lineage.keys().isdisjoint({"epsilon", "privacy", "example_uses"})
 
 
+def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -> bool:
+    """Return whether another value of a metric is better than the judged model's `own` by more than chance explains."""
+    gain = metric_of(metric).worsening(own, other)
+    interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
+    return gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= other <= interval[1]
+
+
 def add_history(
     verdict: Verdict | None,
     history: Sequence[Mapping[str, float]],
@@ -83,11 +90,9 @@ def add_history(
         chosen = f"This is round {len(history)} of {len(history) + later_rounds}, the best on the validation examples."
         return verdict.model_copy(update={"remarks": (*remarks, chosen)})
     facts, last = metric_of(metric), history[-1][metric]
-    gain, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
+    _, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)
     best = history[number - 1][metric]
-    interval = None if verdict.assessment is None else verdict.assessment.intervals.get(metric)
-    is_clear = gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= best <= interval[1]
-    if is_clear:
+    if is_clearly_better(verdict, metric, best, last):
         remedy = "`--keep best` publishes the best round, and a" if may_keep_best else "A"
         remarks.append(
             f"Round {number} was clearly better: its {name_metric(metric)} was {format_metric(metric, best)}. {remedy} smaller "

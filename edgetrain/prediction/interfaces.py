@@ -81,10 +81,11 @@ def may_be_from_class_folders(spec: TaskSpec) -> bool:
 
 
 def _find_ink(spec: TaskSpec) -> tuple[float, float] | None:
-    """Return the numbers of paper and of ink, if the model reads one character in a greyscale square."""
-    known, shape = spec.preprocessing, spec.x.shape
-    is_square = is_like_picture(shape) and shape == (shape[0], shape[0], 1)
-    return (known["background"], known["ink"]) if is_square and {"background", "ink"} <= known.keys() else None
+    """Return the numbers of paper and of ink of the task `digits`, whose characters fill their square. Other tasks have margins."""
+    known = spec.preprocessing
+    return (
+        (known["background"], known["ink"]) if spec.task == "digits" and {"background", "ink"} <= known.keys() else None
+    )
 
 
 def _takes_pictures(spec: TaskSpec) -> bool:

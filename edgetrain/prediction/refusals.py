@@ -45,7 +45,7 @@ def expected(interface: ModelInterface) -> str:
     if interface.takes == "pictures":
         return 'an image (in JSON {"data": "<base64>"})'
     bounds = "" if interface.x_range is None else " from {:g} to {:g}".format(*interface.x_range)
-    return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}" + ", or an image of a character" * (
+    return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}" + ", or an image of a digit" * (
         interface.ink is not None
     )
 

@@ -31,7 +31,4 @@ def make_sample(interface: ModelInterface) -> Any:
     if math.prod(interface.shape) > MAX_SHOWN_NUMBERS:
         return None
     low, high = interface.x_range or (0, 0)
-    sample: Any = min(max(0, low), high)
-    for side in reversed(interface.shape):
-        sample = [sample] * side
-    return sample
+    return [min(max(0, low), high)] * math.prod(interface.shape)

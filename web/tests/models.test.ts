@@ -17,6 +17,7 @@ const ROLLOUT: Rollout = {
   halts_at: 1,
   notice: null,
   warning: null,
+  comparison: null,
 };
 const MODEL: Model = {
   task: "objects",
@@ -89,6 +90,7 @@ test("describes a version's metrics and origin", () => {
     epsilon: null,
     audience: null,
     verdict: null,
+    comparison: null,
     privacy: [],
   };
   expect(metricsOf(version).flat()).toEqual(["accuracy", "95.6\u00a0%", "loss", "0.13"]);

@@ -17,6 +17,7 @@ MOST_CLASSES: Final = 10
 def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
     """Print the verdict, if the model was measured. `by_class` adds the worst classes, for a training that has no report."""
     from edgetrain.detection.verdicts import counts_in_words, worst_first
+    from edgetrain.text.figures import counted
 
     if verdict is None:
         return
@@ -28,7 +29,7 @@ def note_verdict(verdict: "Verdict | None", *, by_class: bool = False) -> None:
     if by_class and verdict.assessment is not None:
         for name, own in [*verdict.assessment.classes.items()][:MOST_CLASSES]:
             console.note(
-                f"  {name}: finds {own.right:,} of {own.examples:,}; {own.answers - own.right:,} wrong answers"
+                f"  {name}: finds {own.right:,} of {own.examples:,}; {counted(own.answers - own.right, 'wrong answer')}"
             )
     for sentence in others:
         console.note(sentence)

@@ -106,6 +106,11 @@ def _folder_of(model: str | Path) -> Path:
     folder = from_home(model)
     found = [folder / name for name in (keys.MODEL_FILE, keys.ONNX_SPEC_FILE) if (folder / name).is_file()][:1]
     found = found or sorted(folder.glob(f"models/*/*/*/{keys.MODEL_FILE}"))
+    if not found and (folder / "export" / keys.ONNX_FILE).is_file():
+        raise UsageError(
+            f"the {keys.ONNX_FILE} in {folder / 'export'} has failed its check when it was exported: correct what that message "
+            "named in the trainer's export, and download or simulate it again"
+        )
     if not found and any(
         any(folder.glob(name))
         for name in (keys.STATE_DICT_FILE, keys.TRAINER_FILE, f"models/*/*/*/{keys.TRAINER_FILE}")

@@ -8,6 +8,7 @@ from edgetrain.checks.inputs import parse_input
 from edgetrain.checks.run import check_plan, check_run
 from edgetrain.checks.site_needs import lacks_masks
 from edgetrain.contracts.estimates import PlanDocument
+from edgetrain.errors import UsageError
 from edgetrain.reporting.planning import Platform, estimate
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.stores.run_context import StoredContext, site_store
@@ -24,7 +25,10 @@ def plan(federation: Federation, run_input: Mapping[str, Any]) -> PlanDocument:
         concurrency_quota=federation.concurrency_quota,
     )
     context = StoredContext(federation, outputs.memory, describe=federation.executions.describe, draws_weights=True)
-    return estimate(federation, platform, check_plan(context, dict(run_input)))
+    planned = check_plan(context, dict(run_input))
+    if planned.run.input.is_evaluation:
+        raise UsageError("rounds is 0: expected 1 or more, because a plan estimates rounds")
+    return estimate(federation, platform, planned)
 
 
 def site_needs(federation: Federation, run_input: Mapping[str, Any]) -> list[str]:

@@ -33,7 +33,8 @@ def check_reachable(session: Session, given: Mapping[str, Any], *, require_enrol
     if lack is None:
         return
     if require_enrolled:
-        raise InvalidRunInput(f"{lack}: {ENROL}, or start the run with --detach and enrol them while it waits")
+        later = "" if wanted.is_evaluation else ", or start the run with --detach and enrol them while it waits"
+        raise InvalidRunInput(f"{lack}: {ENROL}{later}")
     session.reporter.note(
         f"A{lack[1:]}: {ENROL}. The run fails if none comes within {-(-wanted.device_wait_seconds // 2)} seconds."
     )

@@ -120,7 +120,7 @@ export function arraysInput(task: ServedTask, give: Give): HTMLElement {
     text.value = JSON.stringify(sampleArray(task));
   });
   const { ink } = task;
-  const [chooseImage, ofImage] = chooser("Choose an image of a character", "image/*", (file) => {
+  const [chooseImage, ofImage] = chooser("Choose an image of a digit", "image/*", (file) => {
     const read = async () => {
       const example = drawCharacter(await pixelsOfFile(file), task.shape, ink ?? []);
       text.value = JSON.stringify(example, (_, value) =>

@@ -6,10 +6,10 @@ import type { ServedTask } from "./responses";
 /** A larger array is named as a file. */
 const MAX_SHOWN_NUMBERS = 100;
 
-/** Return an array of the model's shape, with the number in its range that is closest to 0. */
+/** Return a flat example, with the number in its range that is closest to 0. */
 export function sampleArray({ shape, x_range: range }: ServedTask): unknown {
   const [low = 0, high = 0] = range ?? [];
-  return shape.reduceRight<unknown>((inner, side) => new Array(side).fill(inner), Math.min(Math.max(0, low), high));
+  return new Array(shape.reduce((size, side) => size * side, 1)).fill(Math.min(Math.max(0, low), high));
 }
 
 export function curlCommand(apiUrl: string, task: ServedTask): string {
