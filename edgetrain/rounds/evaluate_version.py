@@ -14,7 +14,7 @@ from edgetrain.rounds.shared import RoundStores, read_run_index, read_test_set
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.metrics.evaluation import detections_in
 from edgetrain.runtime.metrics.tallies import assess_on, metrics_on
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.programs import SelfTrainingProgram
 from edgetrain.stores.base import read_verified, write_record
 
 
@@ -42,7 +42,7 @@ def evaluate_version(stores: RoundStores, programs: Programs, run: RunRecord, re
 
 def _measure_test_set(stores: RoundStores, programs: Programs, run: RunRecord) -> ReportedRound:
     program = programs.get(stores, run.task, run.program_id)
-    assert isinstance(program, TrainingProgram), "StartRun refuses a trainer"  # noqa: S101
+    assert not isinstance(program, SelfTrainingProgram), "StartRun refuses a trainer"  # noqa: S101
     model = weights.views(read_verified(stores.runs, keys.global_model(run.run_id, 0), run.initial_sha256))
     spec, examples = program.spec, weights.views(read_test_set(stores, read_run_index(stores, run).test))
     x, y = examples["x"], {spec.y[0].name: examples[spec.y[0].name]}

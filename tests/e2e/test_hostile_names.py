@@ -147,10 +147,14 @@ def test_names_stay_text_in_every_view(site: Site, see: Open) -> None:
     }.items():
         tab.goto(f"{site.url}/#{link}")
         stays_text(tab, part)
-    for button in ("Details", "Download", "Roll out"):
+    for button in ("Download", "Roll out"):
         tab.get_by_role("button", name=button).click()
         stays_text(tab, "dialog[open]")
         tab.keyboard.press("Escape")
+    tab.get_by_role("button", name="Details").click()
+    stays_text(tab, "#at-models:has(.facts)")
+    tab.goto(f"{site.url}/#overview")
+    stays_text(tab, "#home-state:has(.card)")
 
     tab.goto(f"{site.url}/#devices")
     tab.get_by_role("button", name="Next", exact=True).click()

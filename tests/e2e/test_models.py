@@ -1,5 +1,6 @@
 """Everybody finds and downloads models. An operator promotes them, rolls them out and rolls them back."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -7,6 +8,7 @@ from playwright.sync_api import Page, expect
 
 from edgetrain import keys
 from edgetrain.contracts.metrics import CONSTANT_AP50
+from edgetrain.judging.verdicts import verdict_on
 from edgetrain.sdk.models.registry import find_model
 from tests.helpers.browser.page import Watch
 from tests.helpers.browser.runs_page import figure
@@ -23,8 +25,12 @@ def test_a_version_has_its_origin_and_its_files(site: Site, see: Open, player: P
     expect(row).to_contain_text(f"{version.metrics['accuracy']:.1%}".replace("%", " %"))
     expect(row.get_by_role("button")).to_have_text(["Details", "Download"])
     row.get_by_role("button", name="Details").click()
-    expect(tab.get_by_role("dialog")).to_contain_text(version.lineage["dataset_id"])
-    tab.keyboard.press("Escape")
+    expect(tab.locator("#at-models")).to_contain_text(version.lineage["dataset_id"])
+    confusion = verdict_on(version).assessment.confusion
+    cells = tab.get_by_role("table", name="Confusion matrix").get_by_role("row").nth(4).get_by_role("cell")
+    expect(cells).to_have_text([str(confusion["3"].get(str(digit), 0)) for digit in range(10)])
+    expect(tab.get_by_role("button", name="Measure")).to_have_count(0)
+    tab.go_back()
     row.get_by_role("button", name="Download").click()
     with tab.expect_download() as saving:
         tab.get_by_role("button", name=keys.WEIGHTS_FILE).click()
@@ -58,11 +64,11 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     tab = see(person=site.operator).page
     tab.goto(f"{site.url}/#models/{two_versions}")
     confirm(tab, "Roll out: version 1")
-    expect(figure(tab, "devices")).to_have_text("version 1on all devices")
+    expect(figure(tab, "devices")).to_contain_text("version 1offered to 100 % of the devices")
     confirm(tab, "Roll out: version 2", Per_cent="25")
-    expect(figure(tab, "devices")).to_have_text("version 2on 25 % of the devices; the others have version 1")
+    expect(figure(tab, "devices")).to_have_text(re.compile(r"version 2offered to 25.% of .*the others get version 1"))
     confirm(tab, "Roll back devices")
-    expect(figure(tab, "devices")).to_have_text("version 1on all devices")
+    expect(figure(tab, "devices")).to_contain_text("version 1offered to 100 % of the devices")
 
     watch.expect("409")
     confirm(tab, "Promote: version 2")
@@ -81,3 +87,31 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     expect(tab.get_by_label("Promote it anyway")).to_be_hidden()
     tab.get_by_role("dialog").locator("[type=submit]").click()
     expect(tab.locator("#models-status")).to_have_text("The endpoint serves version 1.")
+
+
+def test_a_worse_version_needs_a_tick_is_named_on_the_first_screen_and_can_be_measured(
+    site: Site, see: Open, player: Player
+) -> None:
+    versions = []
+    for name, rate in (("good", 0.2), ("useless", 1e-6)):
+        assert player.play(name, rounds=1, clients_per_round=2, client={"learning_rate": rate}).status == "SUCCEEDED"
+        versions.append(find_model(player.federation, TASK))
+    good, bad = versions
+    tab = see(person=site.operator).page
+    tab.goto(f"{site.url}/#models/{TASK}")
+    confirm(tab, f"Promote: version {good.version}")
+    expect(tab.locator("#models-status")).to_contain_text(f"serves version {good.version}", timeout=60_000)
+    confirm(tab, f"Promote: version {bad.version}")
+    for version in versions:
+        expect(tab.get_by_role("dialog")).to_contain_text(f"{100 * version.metrics['accuracy']:.1f}")
+    expect(figure(tab, "endpoint")).to_contain_text(f"version {good.version}")
+    tab.get_by_label(f"Replace version {good.version} all the same").check()
+    tab.get_by_role("dialog").locator("[type=submit]").click()
+    expect(tab.locator("#models-status")).to_contain_text(f"worse than version {good.version}", timeout=60_000)
+
+    tab.goto(f"{site.url}/#overview")
+    problems = tab.locator("section").filter(has=tab.get_by_role("heading", name="Needs attention"))
+    problems.get_by_role("link", name=f"{TASK} version {bad.version}").click()
+    confirm(tab, "Measure")
+    expect(tab.locator("#run-verdict")).to_contain_text("no better than always answering", timeout=60_000)
+    expect(tab.locator("#run-status")).to_have_text("The version is measured.")

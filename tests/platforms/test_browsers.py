@@ -109,8 +109,7 @@ def test_the_page_of_a_run(tab: Tab, finished: str) -> None:
 def test_a_model_and_its_origin(tab: Tab, finished: str) -> None:
     tab.script("location.hash = arguments[0]", f"#models/{TASK}")
     tab.press(f"#at-models tr:has(a[href='#runs/{finished}']) button[aria-label^=Details]")
-    assert finished in tab.wait("dialog", "Lineage")
-    tab.click("dialog .actions button")
+    assert finished in tab.wait("#at-models", "Lineage")
 
 
 def test_a_device_is_enrolled_and_revoked(tab: Tab, cloud: Cloud, tmp_path: Path, monkeypatch) -> None:

@@ -19,6 +19,7 @@ from edgetrain.contracts import (
     DatasetPointer,
     FileEntry,
     InviteDevicesRequest,
+    Manifest,
     ProgramPointer,
     Receipt,
     RoundRequest,
@@ -223,6 +224,17 @@ def put_program(stores: RoundStores, program_id: str = "p1", scale: float = 0.12
         files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
     pointer = ProgramPointer(task="toy", program_id=program_id, files=tuple(files))
     stores.models.put(keys.program_pointer("toy"), pointer.model_dump_json().encode())
+
+
+def put_version(stores: RoundStores) -> None:
+    """Publish the program's initial weights as version 1."""
+    files = []
+    for name in (keys.WEIGHTS_FILE, keys.SPEC_FILE):
+        body, key = stores.models.get(keys.program_file("toy", "p1", name)), keys.model_file("toy", 1, name)
+        stores.models.put_once(key, body)
+        files.append(FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body)))
+    manifest = Manifest(task="toy", version=1, created_at="now", files=tuple(files), metrics={}, lineage={})
+    stores.models.put_once(keys.model_file("toy", 1, keys.MANIFEST_FILE), manifest.model_dump_json().encode())
 
 
 def put_data(stores: RoundStores, clients: int, source: dict | None = None) -> None:

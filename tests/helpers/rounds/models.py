@@ -7,6 +7,7 @@ from edgetrain.contracts import DataIndex, FileEntry, RunRecord
 from edgetrain.federated import weights
 from edgetrain.rounds import promote_result as step
 from edgetrain.runtime.frozen import Measured
+from edgetrain.stores import live_comparison
 from edgetrain.stores.base import read_record
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.programs import SPEC
@@ -21,8 +22,8 @@ def as_if_frozen(patch) -> None:
     patch.setattr("edgetrain.checks.run.check_combinations", lambda _: None)
     patch.setattr("edgetrain.checks.client_settings.check_combinations", lambda _: None)
     patch.setattr(step, "load_tested", lambda *_: None)
-    patch.setattr(step, "unusable", lambda _: None)
-    patch.setattr(step, "measure", scoring(0.8))
+    patch.setattr(live_comparison, "unusable", lambda _: None)
+    patch.setattr(live_comparison, "measure", scoring(0.8))
 
 
 TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)

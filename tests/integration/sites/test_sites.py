@@ -4,9 +4,7 @@ import json
 import os
 import re
 import shutil
-import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,6 +23,7 @@ from edgetrain.sdk.cloud.accounts import connect_account, start_account
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.site.groups import groups_of_numbers
 from localcloud.place import FIRST, Place
+from tests.helpers.sites.serving import while_serving
 
 pytestmark = pytest.mark.slow
 HOSPITALS = ("cleveland", "hungarian", "switzerland", "va")
@@ -47,13 +46,7 @@ class World:
 
     def while_serving(self, call):
         """Return the result of a call, during which the servers do their work."""
-        with ThreadPoolExecutor(1) as pool:
-            result = pool.submit(call)
-            while not result.done():
-                for site in (site for site in self.sites.values() if site.policy.account is None):
-                    site.serve(once=True)
-                time.sleep(0.1)
-            return result.result()
+        return while_serving([site for site in self.sites.values() if site.policy.account is None], call)
 
 
 def joined(folder: Path, operator: edgetrain.Deployment, task: str, first_account: int) -> World:

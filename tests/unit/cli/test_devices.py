@@ -6,13 +6,14 @@ import signal
 import threading
 import time
 from datetime import UTC, datetime
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from PIL import Image
 
 from edgetrain import keys
-from edgetrain.cli import console
+from edgetrain.cli import confirming, console
 from edgetrain.contracts import Availability, CheckIn
 from edgetrain.device import starting
 from edgetrain.device.keeping import KeepOptions
@@ -405,3 +406,28 @@ def test_a_suspended_client_is_listed_and_restored(edgetrain_, cloud, federation
     again = edgetrain_("devices", "restore", "porch")
     assert (again.code, "porch is not suspended" in again.sentence) == (2, True)
     assert "no client is named 'cellar'" in edgetrain_("devices", "restore", "cellar").sentence
+
+
+@pytest.mark.parametrize(
+    ("is_terminal", "answer", "options", "in_use"),
+    [(True, False, (), 1), (True, True, (), 2), (True, None, ("--yes",), 2), (False, None, (), 2)],
+)
+def test_a_worse_version_needs_a_confirmation_in_a_terminal_and_a_script_gets_a_warning(
+    edgetrain_, cloud, monkeypatch, is_terminal, answer, options, in_use
+):
+    for version, ap50 in ((1, 0.9), (2, 0.7)):
+        cloud.publish(version)
+        key = keys.model_file("objects", version, keys.MANIFEST_FILE)
+        manifest = json.loads(cloud.models.get(key)) | {"metrics": {"ap50": ap50}}
+        cloud.models.put(key, json.dumps(manifest).encode())
+    edgetrain_("models", "rollout", "objects", "1")
+    stream = SimpleNamespace(isatty=lambda: is_terminal)
+    monkeypatch.setattr(confirming, "sys", SimpleNamespace(stdin=stream, stderr=stream))
+    asked = []
+    monkeypatch.setattr(confirming.typer, "confirm", lambda question, err: asked.append(question) or answer)
+    done = edgetrain_("models", "rollout", "objects", "2", *options)
+    assert (len(asked), done.code) == (answer is not None, 2 if in_use == 1 else 0)
+    assert cloud.devices.rollout("objects").ordered.version == in_use
+    assert "worse than version 1: its average precision (AP50) is 70.0 %, compared with 90.0 %" in " ".join(
+        done.stderr.split()
+    )

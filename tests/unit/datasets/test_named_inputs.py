@@ -207,6 +207,7 @@ def ward(seed, **changes):
     [
         ({}, None),
         ({"glucose": lambda rows: rows.glucose * 10}, "The scale of glucose differs between clients"),
+        ({"glucose": lambda rows: rows.glucose * 0}, "The column glucose varies at other clients, but is always 0 at"),
         ({"glucose": lambda rows: rows.glucose + 15}, "Clients share no value of glucose"),
         ({"sex": ["female", "male"] * 20}, "F, M at north; female, male at south"),
         ({"label": ["krank"] * 40}, "ill, well at north; krank at south"),

@@ -238,3 +238,19 @@ def test_the_network_grows_with_the_rows_unless_they_must_not_show(folder, rows,
     for_private_runs = task_source(survey, TaskOrigin(kind="public"))
     assert re.findall(r'Dense\((\d+), activation="relu"', for_private_runs) == ["32"]
     assert "momentum" not in for_private_runs
+
+
+@pytest.mark.parametrize(("faults", "weights"), [(20, {"no": 0.526, "yes": 10.0}), (41, None)])
+def test_rare_classes_get_weights_from_all_clients_and_a_metric_that_shows_them(folder, faults, weights):
+    """The first client has no row of the rare class, and the second spells both classes differently."""
+    first, second = [[at, "no"] for at in range(200)], [[at, "TRUE" if at < faults else "FALSE"] for at in range(200)]
+    source = task_source(survey_tables(tables_in(folder(["size", "label"], first, second))))
+    defined: dict = {}
+    exec(source, defined)  # noqa: S102
+    if weights is None:
+        assert defined.keys().isdisjoint({"class_weight", "metrics"})
+        return
+    assert [*defined["class_weight"].values()] == [*weights.values()]
+    assert [*defined["class_weight"]] == [*defined["labels"]]
+    assert defined["metrics"] == ("balanced_accuracy", "accuracy")
+    assert defined["client"].weight_decay == pytest.approx(1.5 / (4 / (1 / 380 + 1 / 20)) ** 0.5, rel=0.02)

@@ -24,7 +24,7 @@ from edgetrain.contracts import (
     Ticket,
     WriteReportRequest,
 )
-from edgetrain.errors import InvalidRunInput, RequestRefused
+from edgetrain.errors import InvalidRunInput, QuorumNotReached, RequestRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.masking.tallies import tally_for
 from edgetrain.federated.protocol.features import METRICS
@@ -46,7 +46,7 @@ from tests.helpers.fakes.aws import fake_dynamodb
 from tests.helpers.fakes.contributions import masked_of, update_of
 from tests.helpers.fakes.echoes import detections
 from tests.helpers.fakes.programs import SPEC
-from tests.helpers.rounds.federation import ARN, RUN, put_program
+from tests.helpers.rounds.federation import ARN, RUN, put_program, put_version
 from tests.helpers.rounds.mixed import Mixed, make_mixed
 
 #: A device's correct answers and its test examples; None if it has no test set.
@@ -427,3 +427,26 @@ def test_the_row_has_the_result_of_the_last_model_that_devices_have_measured(fle
     collect(fleet, 2)
     result = fleet.stores.state_table.run(RUN).result
     assert (result.round, result.value) == (2, None)
+
+
+@pytest.mark.parametrize("is_masked", [False, True])
+def test_devices_measure_a_version_in_a_run_without_rounds(fleet: Mixed, is_masked: bool) -> None:
+    put_version(fleet.stores)
+    asked = start(fleet, rounds=0, base_version=1, secure_aggregation=is_masked, has_test_set=True).last_evaluation
+    assert (asked.round, asked.seconds) == (1, 300)
+    ask(fleet, 1)
+    ticket, version = ticket_of(fleet, "a"), fleet.stores.models.find(keys.model_file("toy", 1, keys.WEIGHTS_FILE))
+    assert (ticket.is_evaluation, ticket.weights.sha256) == (True, version.sha256)
+    answer(fleet, THREE)
+    assert fleet.waiting.succeeded[-1] == "last"
+    found = collect(fleet, 1)
+    assert (found.metrics["accuracy"], found.examples, found.devices) == (pytest.approx(0.6), 50, tuple(THREE))
+
+
+def test_a_run_without_rounds_fails_if_no_device_measures(fleet: Mixed) -> None:
+    put_version(fleet.stores)
+    start(fleet, rounds=0, base_version=1)
+    ask(fleet, 1)
+    answer(fleet, {"a": None})
+    with pytest.raises(QuorumNotReached, match="no device has measured it within --device-wait"):
+        collect(fleet, 1)

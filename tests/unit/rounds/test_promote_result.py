@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from edgetrain import keys
+from edgetrain.checks.data_and_program import reads_alike
 from edgetrain.contracts import (
     INPUT_NAMES,
     TABLE_COLUMNS,
@@ -22,9 +23,10 @@ from edgetrain.federated.privacy.audience import audience_of
 from edgetrain.rounds import promote_result as step
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.runtime.detector import Detector
+from edgetrain.stores import live_comparison
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.central.promotions import Promotions
-from edgetrain.stores.live_comparison import _reads_alike, measure_live
+from edgetrain.stores.live_comparison import measure_live
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
@@ -78,7 +80,7 @@ def test_the_first_version_is_promoted_once(published):
 
 def test_a_poor_detector_is_promoted_with_a_warning(published):
     models, key = published.stores.models, keys.model_file("toy", 1, keys.MANIFEST_FILE)
-    poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}})
+    poor = read_record(models, key, Manifest).model_copy(update={"metrics": {"ap50": 0.2}, "lineage": {}})
     models.put(key, poor.model_dump_json().encode())
     decided, live = promote(published)
     assert (live, decided.warning) == (1, "Warning: this version is a poor detector: its AP50 is 0.200.")
@@ -89,7 +91,7 @@ def test_a_poor_detector_is_promoted_with_a_warning(published):
 )
 def test_only_a_version_that_is_no_worse_replaces_the_live_one(published, monkeypatch, old, live, why):
     make_live(published)
-    monkeypatch.setattr(step, "measure_live", scoring(old))
+    monkeypatch.setattr(live_comparison, "measure_live", scoring(old))
     decided, served = promote(published)
     assert (decided.is_promoted, served) == (live == 1, live)
     assert why in decided.why
@@ -148,8 +150,8 @@ def test_a_live_detector_is_measured_on_pictures_of_another_size(federation, tmp
 def test_columns_in_another_order_cannot_be_compared():
     for key in (INPUT_NAMES, TABLE_COLUMNS):
         one, other = (SPEC.model_copy(update={"preprocessing": {key: list(order)}}) for order in ("ab", "ba"))
-        assert _reads_alike(one, one)
-        assert not _reads_alike(one, other)
+        assert reads_alike(one, one)
+        assert not reads_alike(one, other)
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ from edgetrain.errors import (
     ProgramInvalid,
     ReleaseRefused,
     RequestRefused,
+    TaskInvalid,
     UsageError,
 )
 from edgetrain.prediction.predictor import Predictor
@@ -232,3 +233,34 @@ def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: P
     assert models.verify("toy").intact
     store.put(next(entry.key for entry in whole.files if entry.name == keys.ONNX_FILE), b"other")
     assert [file.name for file in models.verify("toy").files if not file.intact] == [keys.ONNX_FILE]
+
+
+PREDICTING = TRAINER.partition("def evaluate")[0] + 'def predict(weights, x):\n    return x @ weights["kernel"]\n'
+FORGETFUL = ONNX_EXPORT.replace('weights["kernel"]', 'initial_weights()["kernel"]')
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "refusal"),
+    [
+        (PREDICTING + ONNX_EXPORT, None),
+        (PREDICTING.replace('["kernel"]\n', '["kernel"] + 7\n') + ONNX_EXPORT, None),
+        (PREDICTING + FORGETFUL, "does not answer as predict does"),
+        (PREDICTING.replace("return x @", "return x / 100 @") + ONNX_EXPORT, "scales its input as predict does"),
+        (TRAINER + FORGETFUL, "the same answers whatever weights export gets"),
+    ],
+    ids=["equal", "other logits of the same probabilities", "forgets", "scales", "forgets without predict"],
+)
+def test_a_graph_is_attached_only_if_it_answers_as_its_trainer(tmp_path, source, refusal):
+    simulated(tmp_path, source)
+    session = session_of(tmp_path, [])
+    manifest = find_model(session.federation, "toy")
+    exporter = exporter_of(session, manifest, str(tmp_path / "toy.py"))
+    if refusal is None:
+        assert attach_onnx(session.federation, manifest, exporter, compare=True) != manifest
+        return
+    with pytest.raises(TaskInvalid, match=refusal):
+        attach_onnx(session.federation, manifest, exporter, compare=True)
+    assert session.federation.models.find(keys.model_file("toy", 1, keys.ONNX_SPEC_FILE)) is None
+    with pytest.raises(UsageError, match="has failed its check"):
+        edgetrain.predict(tmp_path / "run", X)

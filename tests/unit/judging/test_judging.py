@@ -1,0 +1,119 @@
+"""The sentences about a model, and about a version beside the one in use."""
+
+import numpy as np
+import pytest
+
+from edgetrain.contracts import Manifest, MetricSpread
+from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.quality import lineage_of
+from edgetrain.judging.comparison import compare_versions, warn_about
+from edgetrain.judging.evaluations import describe_evaluation, join_evaluations
+from edgetrain.judging.verdicts import add_history, verdict_of, verdict_on
+from edgetrain.runtime.metrics.assessing import assess_answers
+from tests.helpers.fakes.programs import SPEC
+
+PUMPS = SPEC.model_copy(update={"labels": ("fine", "fault")})
+
+
+def assess(found_faults: int, false_alarms: int) -> tuple[dict, Assessment]:
+    """Return the results on 2,000 rows with 48 faults."""
+    truth = np.repeat([1, 0], [48, 1952])
+    chosen = np.repeat([1, 0, 1, 0], [found_faults, 48 - found_faults, false_alarms, 1952 - false_alarms])
+    metrics = {"loss": 0.1, "accuracy": float(np.mean(truth == chosen))}
+    return metrics, assess_answers(PUMPS, metrics, truth, np.eye(2, dtype="f4")[chosen])
+
+
+def version(number: int, metrics: dict, **lineage) -> Manifest:
+    lineage = {"architecture": "federated", "dataset_id": "d1", **lineage}
+    return Manifest(task="toy", version=number, created_at="now", files=(), metrics=metrics, lineage=lineage)
+
+
+def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_manifest():
+    metrics, found = assess(0, 0)
+    verdict = verdict_of(metrics, found, is_federated=True)
+    assert verdict.is_poor
+    assert verdict.sentences() == [
+        'Its accuracy is 97.6 % on 2,000 test examples (96.8 to 98.2 % with 95 % confidence); always answering "fine" gives 97.6 %. '
+        'The weakest class is "fault": it finds 0 of 48.',
+        'Warning: this model is no better than always answering "fine" (accuracy 97.6 % and 97.6 %), and never answers fault.',
+        'If these classes are rare, give them more weight, as by `class_weight = "balanced"`. Otherwise try more rounds (`--rounds`) '
+        "or another `--learning-rate`.",
+    ]
+    assert verdict_on(version(1, metrics, **lineage_of(found))).sentences() == verdict.sentences()
+
+
+@pytest.mark.parametrize(("found_faults", "has_doubt"), [(46, False), (4, True)])
+def test_a_lead_that_chance_explains_is_named(found_faults, has_doubt):
+    verdict = verdict_of(*assess(found_faults, 1), is_federated=True)
+    assert (verdict.warning, "cannot rule out" in verdict.summary) == (None, has_doubt)
+
+
+def test_a_model_that_trades_accuracy_for_rare_classes_is_told_to_change_its_metric():
+    assert "`balanced_accuracy` the first" in verdict_of(*assess(44, 200), is_federated=True).advice
+
+
+@pytest.mark.parametrize(("earlier", "is_named"), [(0.999, True), (0.981, False), (0.5, False)])
+def test_only_a_round_beyond_the_interval_is_clearly_better(earlier, is_named):
+    metrics, found = assess(20, 12)
+    spread = MetricSpread(clients=3, mean=0.9, weighted_mean=0.9, p10=0, p50=0, p90=0, worst=0.7, worst_client="west")
+    history = [{"accuracy": 0.1}, {"accuracy": earlier}, metrics]
+    remarks = add_history(
+        verdict_of(metrics, found, is_federated=True), history, {"accuracy": spread}, may_keep_best=True
+    ).remarks
+    assert remarks[0] == "The weakest of 3 clients is west, with 70.0 %."
+    assert [one.startswith("Round 2 was clearly better") and "--keep best" in one for one in remarks[1:]] == [
+        True
+    ] * is_named
+
+
+@pytest.mark.parametrize(
+    ("metric", "new", "old", "words"),
+    [
+        ("accuracy", 0.125, 0.956, "is worse than version 1: its accuracy is 12.5 %, compared with 95.6 % on the same"),
+        ("accuracy", 0.95601, 0.95604, "is worse than version 1: its accuracy is 95.6010 %, compared with 95.6040 %"),
+        ("accuracy", 0.9, 0.9, "is as good as version 1"),
+        ("mean_absolute_error", 2.0, 3.0, "is better than version 1"),
+        ("mean_absolute_error", 3.0, 2.0, "is worse than version 1"),
+    ],
+)
+def test_versions_are_compared_by_their_first_metric(metric, new, old, words):
+    one, other = version(2, {"loss": 0.1, metric: new}), version(1, {"loss": 9.0, metric: old})
+    comparison = compare_versions(one, other)
+    assert (words in comparison.summary, comparison.is_worse) == (True, "worse" in words)
+    assert (warn_about(one, comparison) or "").startswith("Warning: version 2 is worse") == comparison.is_worse
+
+
+@pytest.mark.parametrize(
+    "lineage",
+    [
+        {"dataset_id": "d2"},
+        {"test_part": "half"},
+        {"epsilon": 3.0},
+        {"sites": "a,b"},
+        lineage_of(Assessment(metric="accuracy", examples=9, tested_by="devices")),
+    ],
+)
+def test_results_on_other_examples_are_called_so(lineage):
+    comparison = compare_versions(version(2, {"accuracy": 0.5}, **lineage), version(1, {"accuracy": 0.9}))
+    assert (comparison.is_worse, comparison.is_same_data) == (True, False)
+    assert "seems worse" in comparison.summary
+    assert "different examples" in comparison.summary
+
+
+def test_a_version_without_metrics_is_not_called_worse():
+    comparison = compare_versions(version(2, {}), version(1, {"accuracy": 0.9}))
+    assert (comparison.is_worse, comparison.summary.endswith("version 2 was never measured.")) == (False, True)
+
+
+@pytest.mark.parametrize(("published", "has_changed"), [(0.999, True), (0.981, False)])
+def test_an_evaluation_says_when_a_version_was_clearly_better_at_its_publication(published, has_changed):
+    found = describe_evaluation(PUMPS, 3, {"accuracy": published}, *assess(20, 12), examples=2000, tested_by="files")
+    assert ("may differ" in " ".join(found.verdict.remarks)) == has_changed
+    assert (found.baseline["accuracy"], found.classes["fault"].right) == (0.976, 20)
+
+
+def test_two_evaluations_by_different_devices_are_not_on_the_same_examples():
+    first = describe_evaluation(PUMPS, 3, {}, *assess(20, 12), examples=2000, tested_by="devices")
+    second = first.model_copy(update={"version": 2})
+    assert join_evaluations(first, second).comparison.is_same_data
+    assert not join_evaluations(first, second.model_copy(update={"measured_by": ("b",)})).comparison.is_same_data

@@ -1,0 +1,77 @@
+"""Runs without rounds, on the imported test set."""
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.contracts import INPUT_NAMES, PublishModelRequest, RoundRequest
+from edgetrain.errors import InvalidRunInput, ModelNotFound, RunInputDiffers
+from edgetrain.history.reading import read_facts
+from edgetrain.reporting.page import report
+from edgetrain.rounds.evaluate_model import evaluate_model
+from edgetrain.rounds.publish_model import publish_model
+from tests.helpers.fakes.programs import SPEC
+from tests.helpers.rounds.federation import RUN, put_program
+
+MEASURE = {"rounds": 0, "base_version": 1}
+
+
+@pytest.fixture
+def trained(federation):
+    """Return a federation whose run has published version 1."""
+    federation.start(rounds=1)
+    federation.play()
+    publish_model(federation.stores, PublishModelRequest(run_id=RUN))
+    return federation
+
+
+def test_it_gives_the_metrics_of_the_version_publishes_nothing_and_may_be_repeated(trained):
+    before = set(trained.stores.models.keys(""))
+    position = trained.start("measure", **MEASURE)
+    assert (position.more_rounds, position.last_evaluation.round) == (False, 1)
+    for _ in range(2):
+        request = RoundRequest(run_id="measure", round=1, is_last=True)
+        evaluate_model(trained.stores, trained.sessions, trained.programs, request)
+        reply = publish_model(trained.stores, PublishModelRequest(run_id="measure"))
+    facts, of_run = read_facts(trained.stores, "measure"), read_facts(trained.stores, RUN)
+    assert (facts.status, facts.row.model_version, facts.rounds, reply.version) == ("SUCCEEDED", None, (), 1)
+    assert set(trained.stores.models.keys("")) == before
+    assert facts.evaluation.metrics == of_run.last.metrics
+    assert facts.verdict.summary == of_run.verdict.summary
+    assert (facts.row.result.metric, facts.row.result.value) == ("accuracy", of_run.last.metrics["accuracy"])
+    assert facts.verdict.assessment.worst == (), "every caller of the API may read it"
+    assert "edgetrain evaluate toy --version 1<" in report(facts)
+    with pytest.raises(RunInputDiffers, match="rounds was 0, now 3"):
+        trained.start("longer", run_id="measure", rounds=3, base_version=1)
+
+
+@pytest.mark.parametrize(
+    ("given", "named"),
+    [
+        ({"base_version": None}, "rounds is 0: expected 1 or more; or base_version"),
+        ({"client": {"epochs": 2}}, "client: expected none"),
+        ({"strategy": {"name": "fedadam"}}, "strategy: expected none"),
+        ({"promote": True}, "promote: expected none"),
+        ({"example_privacy": {"epsilon": 3}}, "example_privacy: expected none"),
+        ({"secure_aggregation": True}, "secure_aggregation: expected none"),
+        ({"cohort": {"lambda": 1, "device": 2}, "clients_per_round": 3}, "cohort.lambda: expected 0"),
+    ],
+)
+def test_what_it_would_not_use_is_refused_by_name(trained, given, named):
+    with pytest.raises(InvalidRunInput, match=named):
+        trained.start("measure", **MEASURE | given)
+
+
+def test_a_version_that_is_missing_or_reads_its_inputs_differently_is_refused(trained):
+    with pytest.raises(ModelNotFound):
+        trained.start("measure", rounds=0, base_version=2)
+    named = SPEC.model_copy(update={"preprocessing": {INPUT_NAMES: ["a", "b", "c"]}})
+    trained.stores.models.put(keys.model_file("toy", 1, keys.SPEC_FILE), named.model_dump_json().encode())
+    put_program(trained.stores, "p2", made=named.model_copy(update={"preprocessing": {INPUT_NAMES: ["b", "a", "c"]}}))
+    with pytest.raises(InvalidRunInput, match="encodes its inputs differently"):
+        trained.start("measure", **MEASURE)
+
+
+def test_data_with_a_privacy_budget_are_not_measured_without_noise(trained):
+    trained.state_table.change_privacy_budget("toy", lambda budget: budget.model_copy(update={"epsilon": 4.0}))
+    with pytest.raises(InvalidRunInput, match=r"have a privacy budget.*edgetrain evaluate --data"):
+        trained.start("measure", **MEASURE)
