@@ -59,7 +59,7 @@ class VersionsQuery(Contract):
         description="Maximum number of versions on a page",
     )
     next: str | None = Field(default=None, pattern="^[1-9][0-9]{0,8}$", description=NEXT)
-    beside: int | None = Field(default=None, ge=1, lt=10**9, description="A version to compare each one with")
+    beside: int | None = Field(default=None, ge=1, le=10**9 - 1, description="A version to compare each one with")
 
 
 class DownloadQuery(Contract):

@@ -1,4 +1,4 @@
-"""The result of measuring a version without training it (docs/evaluating.md)."""
+"""The result of measuring a version without training it (docs/predictions.md#measure-a-version)."""
 
 from typing import Final
 

@@ -22,7 +22,7 @@ from edgetrain.contracts.sites.descriptions import (
 )
 from edgetrain.datasets.proposals import reasons_of, task_source
 from edgetrain.datasets.tabular.differences import FEWEST, TENFOLD, stray_classes, unshared_values
-from edgetrain.datasets.tabular.survey import MOST_WHOLE, Learned, TableSurvey, classes_of, encoding_of
+from edgetrain.datasets.tabular.survey import MOST_WHOLE, Learned, TableSurvey, classes_of, count_classes, encoding_of
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.sums.wide_sums import numbers_in
 from edgetrain.tables.columns import TREND, Category, Column, Date, Number
@@ -115,8 +115,18 @@ def task_source_of(description: Description, label_column: str | None, learn: Le
     proposals = {column.name: _proposal(column, description.sites) for column in columns if column is not label}
     left_out = dict[str, str]()
     encoding = encoding_of(label.name, proposals, left_out, ())
+    counts = count_classes(classes, label.words) if classes else ()
     survey = TableSurvey(
-        label.name, why_column, classes, why, _spread(label), encoding, left_out, label.values, description.sites
+        label.name,
+        why_column,
+        classes,
+        why,
+        _spread(label),
+        encoding,
+        left_out,
+        label.values,
+        description.sites,
+        counts,
     )
     reasons = reasons_of(survey, can_learn=True, can_keep=False)
     reasons += [f"{sentence}." for sentence in stray_classes(label.words if classes else {})]

@@ -1,7 +1,7 @@
 """Survey clients' tables for what a new task must define: its labels, and the encoding of its inputs."""
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
@@ -76,7 +76,7 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
         if len(labels.texts) <= REMEMBERED:
             texts, codes = words_of(table, place)
             for text, count in zip(texts, np.bincount(codes, minlength=len(texts)).tolist(), strict=True):
-                counts[plain(text)] += count
+                counts[text] += count * (plain(text) in labels.texts)
         spellings |= {*map(text_of, distinct(table.columns[place][table.numbers(place).gaps])[0])}
         for survey in surveys:
             survey.add(table, table.place(survey.name, "the columns of the first table, or --ignore-column"))
@@ -95,16 +95,16 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
         left_out,
         labels.values,
         options.clients or len(owners),
-        _count_classes(classes, labels, counts),
+        count_classes(classes, counts),
     )
 
 
-def _count_classes(classes: tuple[str, ...], labels: ColumnSurvey, counts: Mapping[str, int]) -> tuple[int, ...]:
-    """Return the rows of each class, from the `counts` of the labels' plain texts. Yes and no may have several spellings."""
-    spellings, rows = one_spelling(labels.texts.values()), Counter[str]()
+def count_classes(classes: Sequence[str], counts: Mapping[str, int]) -> tuple[int, ...]:
+    """Return the rows of each class, from the `counts` of the labels' texts. Yes and no may have several spellings."""
+    spellings, rows = one_spelling([*classes, *counts]), Counter[str]()
     for text, count in counts.items():
-        rows[plain(spellings.get(labels.texts.get(text, text), text))] += count
-    return tuple(rows[plain(name)] for name in classes)
+        rows[plain(spellings[text])] += count
+    return tuple(rows[plain(spellings[name])] for name in classes)
 
 
 def encoding_of(

@@ -57,8 +57,7 @@ def evaluate(model: str | Path, data: str | Path | DataOptions) -> EvaluationDoc
         UsageError: The folder has no model, or the files do not fit it.
     """
     folder = from_home(model)
-    found = [folder / keys.SPEC_FILE] if (folder / keys.SPEC_FILE).is_file() else []
-    found = found or sorted(folder.glob(f"models/{keys.models_prefix()}*/*/{keys.SPEC_FILE}"))
+    found = sorted(folder.glob(f"models/{keys.models_prefix()}*/*/{keys.SPEC_FILE}")) or [*folder.glob(keys.SPEC_FILE)]
     if len(found) != 1:
         raise UsageError(
             f"{model} has no {keys.SPEC_FILE}: expected the folder of `models download` or `simulate --out`"

@@ -22,6 +22,7 @@ class Shell:
     """Runs commands with the cloud of one data directory."""
 
     data_dir: Path
+    folder: Path = ROOT
 
     def environment(self) -> dict[str, str]:
         kept = {name: value for name, value in os.environ.items() if name not in OTHERS}
@@ -34,7 +35,7 @@ class Shell:
         done = subprocess.run(
             self.command(*words),
             env=self.environment(),
-            cwd=ROOT,
+            cwd=self.folder,
             capture_output=True,
             text=True,
             timeout=PATIENCE_SECONDS,
@@ -51,7 +52,7 @@ class Shell:
         return subprocess.Popen(
             self.command(*words),
             env=self.environment(),
-            cwd=ROOT,
+            cwd=self.folder,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

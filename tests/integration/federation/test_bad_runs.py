@@ -12,7 +12,7 @@ from tests.helpers.cloud.player import Player
 @pytest.mark.parametrize(
     ("given", "words"),
     [
-        ({"rounds": 0}, ["rounds", "0", "greater than or equal to 1"]),
+        ({"rounds": 0}, ["rounds", "0", "expected 1 or more"]),
         ({"rounds": "many"}, ["rounds", "'many'", "integer"]),
         ({"clients_per_round": 4, "min_clients": 5}, ["min_clients", "at most clients_per_round (4)"]),
         ({"clients_per_round": 500}, ["clients_per_round", "500", "at most 8"]),

@@ -159,7 +159,7 @@ def test_the_commands_of_a_report_give_the_same_data_and_the_same_model(cloud_di
         Path("data", "shapes-north").rename("classes")
         x, y = make_classification(300, 5, random_state=0)
         pd.DataFrame(x).add_prefix("x").assign(kind=y, label=1).to_csv("one.csv", index=False)
-        shell, (source, path, *_) = Shell(cloud_dir), options.split()
+        shell, (source, path, *_) = Shell(cloud_dir, tmp_path), options.split()
         operator, task = edgetrain.connect(data_dir=cloud_dir, progress=False), source.strip("-")
         shell.run("data", "import", "--task", task, *options.split())
         first = operator.federate(task, rounds=1, seed=2, run_id=task, learning_rate=0.01).wait()

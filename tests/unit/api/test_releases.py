@@ -165,7 +165,7 @@ def test_a_roll_out_is_undone_only_by_its_own_sequence(console: Console) -> None
     second = console.ask("POST", "/models/objects/rollout", {"version": 2, "percent": 10}).json
     assert (second["sequence"], second["previous_version"], second["percent"]) == (2, 1, 10)
     assert console.ask("POST", "/models/objects/rollback", {"sequence": 1}).error == "rollout_changed"
-    assert entry(console)["rollout"] == second
+    assert (second.pop("comparison")["other_version"], entry(console)["rollout"]) == (1, second)
     back = console.ask("POST", "/models/objects/rollback", {"sequence": 2}).json
     assert (back["version"], back["percent"]) == (1, 100)
 
@@ -191,3 +191,15 @@ def test_a_roll_out_does_not_count_sites_as_devices(console: Console) -> None:
     console.add_device("porch", "id")
     console.add_site("north")
     assert console.ask("POST", "/models/objects/rollout", {"version": 1, "percent": 100}).json["chosen"] == 1
+
+
+def test_a_worse_version_goes_live_with_a_warning_and_is_listed_beside_the_one_in_use(console: Console) -> None:
+    key = keys.model_file("objects", 2, keys.MANIFEST_FILE)
+    manifest = json.loads(console.cloud.versions.get(key)) | {"metrics": {"accuracy": 0.125}}
+    console.cloud.versions.put(key, json.dumps(manifest).encode())
+    assert "warning" not in console.ask("POST", "/models/objects/rollout", {"version": 1}).json
+    done = console.ask("POST", "/models/objects/rollout", {"version": 2}).json
+    assert "worse than version 1: its accuracy is 12.5 %, compared with 50.0 %" in done["warning"]
+    listed = console.ask("GET", "/models/objects/versions?beside=1").json["versions"]
+    assert [one.get("comparison") for one in listed if one["version"] < 3] == [done["comparison"], None]
+    assert console.ask("GET", "/models/objects/versions?beside=9").error == "version_not_found"

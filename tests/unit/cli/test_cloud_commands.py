@@ -76,7 +76,9 @@ def test_up_with_the_quota_of_a_new_account(edgetrain_, process, deployment):
 
 
 def test_up_prints_the_url_of_the_web_app(edgetrain_, process, deployment):
-    assert f"Web app: {WEB}/ " in edgetrain_("up", "--detach").stderr
+    said = edgetrain_("up", "--detach").stderr
+    assert f"Web app: {WEB}/\n" in said
+    assert "`edgetrain users invite NAME --operator`" in said
 
 
 def test_up_prints_what_was_restored(edgetrain_, process, deployment):

@@ -105,7 +105,7 @@ def test_the_picture_is_the_same_bytes_twice(document, tmp_path) -> None:
             ("--task", "digits", "--instance", "ml.p9.huge"),
             "the price of instance type 'ml.p9.huge' is unknown: expected one of",
         ),
-        (("--task", "digits", "--rounds", "0"), "rounds is 0: input should be greater than or equal to 1"),
+        (("--task", "digits", "--rounds", "0"), "rounds is 0: expected 1 or more"),
         (
             ("--task", "digits", "--central-epochs", "0"),
             "central training has 0.0 epochs: expected more than 0",

@@ -418,8 +418,8 @@ def test_a_worse_version_needs_a_confirmation_in_a_terminal_and_a_script_gets_a_
     for version, ap50 in ((1, 0.9), (2, 0.7)):
         cloud.publish(version)
         key = keys.model_file("objects", version, keys.MANIFEST_FILE)
-        manifest = json.loads(cloud.models.get(key)) | {"metrics": {"ap50": ap50}}
-        cloud.models.put(key, json.dumps(manifest).encode())
+        manifest = json.loads(cloud.versions.get(key)) | {"metrics": {"ap50": ap50}}
+        cloud.versions.put(key, json.dumps(manifest).encode())
     edgetrain_("models", "rollout", "objects", "1")
     stream = SimpleNamespace(isatty=lambda: is_terminal)
     monkeypatch.setattr(confirming, "sys", SimpleNamespace(stdin=stream, stderr=stream))

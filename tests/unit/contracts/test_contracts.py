@@ -107,7 +107,7 @@ def test_a_sha256_is_64_hex_digits(sha: str) -> None:
 @pytest.mark.parametrize(
     "fields",
     [
-        {"rounds": 0},
+        {"rounds": -1},
         {"rounds": limits.MAX_ROUNDS + 1},
         {"clients_per_round": limits.MAX_COHORT + 1},
         {"min_clients": 0},

@@ -243,7 +243,10 @@ def test_the_network_grows_with_the_rows_unless_they_must_not_show(folder, rows,
 @pytest.mark.parametrize(("faults", "weights"), [(20, {"no": 0.526, "yes": 10.0}), (41, None)])
 def test_rare_classes_get_weights_from_all_clients_and_a_metric_that_shows_them(folder, faults, weights):
     """The first client has no row of the rare class, and the second spells both classes differently."""
-    first, second = [[at, "no"] for at in range(200)], [[at, "TRUE" if at < faults else "FALSE"] for at in range(200)]
+    first, second = (
+        [[size, "no"] for size in FRACTIONS[:200]],
+        [[FRACTIONS[at], "TRUE" if at < faults else "FALSE"] for at in range(200)],
+    )
     source = task_source(survey_tables(tables_in(folder(["size", "label"], first, second))))
     defined: dict = {}
     exec(source, defined)  # noqa: S102

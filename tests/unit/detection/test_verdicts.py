@@ -175,7 +175,10 @@ def test_a_version_without_counts_is_judged_by_its_metrics():
     assert "an earlier release" in earlier.training
     private = verdict_on(version({"ap50": 0.85}, {"architecture": "federated", "epsilon": 3.0}))
     assert (private.is_poor, "a private run" in private.training) == (False, True)
-    assert [verdict_on(version(metrics, {})) for metrics in ({}, {"accuracy": 0.1})] == [None, None]
+    assert verdict_on(version({}, {})) is None
+    assert verdict_on(version({"accuracy": 0.1}, {})).summary.startswith(
+        "Its accuracy is 10.0 %. It has no results by class"
+    )
 
 
 def test_a_lineage_has_no_classes_and_gives_the_same_words():

@@ -29,7 +29,7 @@ def test_it_is_read_once(federation: Federation, monkeypatch: pytest.MonkeyPatch
 
 def test_a_large_one_is_not_kept(federation: Federation, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "KEPT_TEST_BYTES", 100)
-    assert reads_in_three_rounds(federation, monkeypatch) == 3
+    assert reads_in_three_rounds(federation, monkeypatch) == 3 + 1  # and once for the verdict
 
 
 def test_a_deleted_one_is_missed_and_leaves_the_memory(started: Federation) -> None:

@@ -32,7 +32,7 @@ from tests.helpers.rounds.federation import ARN, RUN, Federation, put_data, put_
         ({"task": 7}, "task", "string"),
         ({"task": "../etc"}, "task", "expected 1 to 64 of"),
         ({"task": "toy\n"}, "task", "expected 1 to 64 of"),
-        ({"task": "toy", "rounds": 0}, "rounds is 0", "greater than or equal to 1"),
+        ({"task": "toy", "rounds": 0}, "rounds is 0", "expected 1 or more"),
         ({"task": "toy", "rounds": "three"}, "rounds is 'three'", "integer"),
         ({"task": "toy", "rounds": "3"}, "rounds is '3'", "integer"),
         ({"task": "toy", "rounds": True}, "rounds is True", "integer"),

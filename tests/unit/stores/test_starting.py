@@ -143,7 +143,7 @@ def test_a_name_that_another_runs_execution_has_is_passed_over(federation):
     assert outcome_of(start_or_resume(federation, MINE)) == ("started", "mine.2")
 
 
-@pytest.mark.parametrize("document", ["{}", '{"task": "digits", "rounds": 0}', "[]"])
+@pytest.mark.parametrize("document", ["{}", '{"task": "digits", "rounds": -1}', "[]"])
 def test_an_execution_that_will_be_refused_is_not_joined(federation, document):
     federation.executions.start("mine", document)
     assert outcome_of(start_or_resume(federation, MINE)) == ("started", "mine.2")
