@@ -358,7 +358,7 @@ class Deployment:
         secure_aggregation: bool | None = None,
         device_wait_seconds: int | None = None,
     ) -> "EvaluationDocument":
-        """Measure a version without training it, and wait for the results (docs/predictions.md#measure-a-version). By default on the imported test set.
+        """Measure a version without training it, by default on the imported test set, and wait for the results.
 
         Args:
             task: The task's name or file.

@@ -5,11 +5,14 @@ import json
 import pytest
 
 from edgetrain import keys
+from edgetrain.api.http import Request
+from edgetrain.api.models.catalogue import Catalogue
+from edgetrain.api.models.list_model_versions import list_model_versions
 from edgetrain.central.serve_version import serve_version
 from edgetrain.contracts import VersionPromotion
 from edgetrain.contracts.metrics import CONSTANT_AP50
 from edgetrain.contracts.quality import lineage_of
-from edgetrain.errors import PromotionFailed
+from edgetrain.errors import PromotionFailed, RequestRefused
 from edgetrain.stores.central.promotions import Promotions
 from tests.helpers.api.console import Console
 from tests.helpers.api.gateway import Api
@@ -200,6 +203,8 @@ def test_a_worse_version_goes_live_with_a_warning_and_is_listed_beside_the_one_i
     assert "warning" not in console.ask("POST", "/models/objects/rollout", {"version": 1}).json
     done = console.ask("POST", "/models/objects/rollout", {"version": 2}).json
     assert "worse than version 1: its accuracy is 12.5 %, compared with 50.0 %" in done["warning"]
-    listed = console.ask("GET", "/models/objects/versions?beside=1").json["versions"]
-    assert [one.get("comparison") for one in listed if one["version"] < 3] == [done["comparison"], None]
-    assert console.ask("GET", "/models/objects/versions?beside=9").error == "version_not_found"
+    catalogue = Catalogue(console.cloud.versions)
+    listed = list_model_versions(catalogue, Request(path={"task": "objects"}, query={"beside": "1"})).body.versions
+    assert [one.comparison and one.comparison.model_dump() for one in listed[-2:]] == [done["comparison"], None]
+    with pytest.raises(RequestRefused, match="has no version 9"):
+        list_model_versions(catalogue, Request(path={"task": "objects"}, query={"beside": "9"}))
