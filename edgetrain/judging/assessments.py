@@ -13,6 +13,8 @@ from edgetrain.text.figures import counted, format_metric, name_metric
 
 #: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")
+#: A class is rare with fewer than this share of the commonest class's examples.
+RARE: Final = 0.25
 #: Differences below this are rounding.
 ROUNDING: Final = 1e-9
 PRIVATE: Final = (
@@ -100,6 +102,8 @@ def _advise(found: Assessment, judged: str, passes: str) -> str:
             f"Its balanced accuracy is {format_metric(STANDARD[0], scores[STANDARD[0]])}. If the rare classes matter most, make "
             "`balanced_accuracy` the first of the task's `metrics`."
         )
-    if found.never_given and found.constant is not None:
-        return f'If these classes are rare, give them more weight, as by `class_weight = "balanced"`. Otherwise try {longer}.'
+    missed = [found.classes[name].examples for name in found.never_given if name in found.classes]
+    usual = 0 if found.constant is None else found.examples * baseline.get("accuracy", 0)
+    if missed and max(missed) < RARE * usual:
+        return f"Give the rare classes more weight with the task's `class_weight`, or try {longer}."
     return f"Try {longer}, and check that the labels are right, and that the inputs say something about them."

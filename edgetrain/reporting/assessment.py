@@ -54,11 +54,11 @@ def _tabulate_classes(found: Assessment) -> Markup:
         return "-" if value is None else numbers.percent(value)
 
     rows = [
-        [name, f"{one.examples:,}", share(one.recall), f"{one.answers:,}", share(one.precision)]
+        [name, f"{one.examples:,}", share(one.recall), share(one.precision), f"{one.answers:,}"]
         for name, one in [*found.classes.items()][:MAX_ROWS]
     ]
     caption = "Results by class, the weakest first" + shown_of(len(found.classes), MAX_ROWS)
-    return table(caption, ["class", "examples", "recall", "answers", "precision"], rows, numbers=range(1, 5))
+    return table(caption, ["class", "examples", "recall", "precision", "answers"], rows, numbers=range(1, 5))
 
 
 def _tabulate_confusion(found: Assessment) -> Markup:

@@ -187,7 +187,7 @@ def figures(shown: Iterable[tuple[str, str, str]]) -> Markup:
     return element(
         "dl",
         [
-            element("div", element("dt", term), element("dd", value, element("small", beside)))
+            element("div", element("dt", term.replace("_", " ")), element("dd", value, element("small", beside)))
             for term, value, beside in shown
         ],
         class_="figures",

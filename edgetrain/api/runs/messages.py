@@ -56,7 +56,7 @@ class RunEntry(Contract):
     task: Identifier
     status: Status
     rounds_done: int = Field(ge=0, le=limits.MAX_ROUNDS)
-    rounds: RoundNumber = Field(description="Requested number of rounds.")
+    rounds: int = Field(ge=0, description="Requested number of rounds; 0 if it only measures a version.")
     started_at: str = Field(description="UTC, ISO 8601.")
     stopped_at: str | None = Field(description="null if the run is running, or ended more than 90 days ago.")
     model_version: int | None = Field(description="The published version.")

@@ -204,7 +204,7 @@ def test_a_worse_version_goes_live_with_a_warning_and_is_listed_beside_the_one_i
     done = console.ask("POST", "/models/objects/rollout", {"version": 2}).json
     assert "worse than version 1: its accuracy is 12.5 %, compared with 50.0 %" in done["warning"]
     catalogue = Catalogue(console.cloud.versions)
-    listed = list_model_versions(catalogue, Request(path={"task": "objects"}, query={"beside": "1"})).body.versions
+    listed = list_model_versions(catalogue, Request(path={"task": "objects"}, query="beside=1")).body.versions
     assert [one.comparison and one.comparison.model_dump() for one in listed[-2:]] == [done["comparison"], None]
     with pytest.raises(RequestRefused, match="has no version 9"):
-        list_model_versions(catalogue, Request(path={"task": "objects"}, query={"beside": "9"}))
+        list_model_versions(catalogue, Request(path={"task": "objects"}, query="beside=9"))

@@ -36,8 +36,8 @@ def test_a_model_that_finds_no_fault_gets_a_warning_and_advice_also_from_its_man
         'Its accuracy is 97.6 % on 2,000 test examples (96.8 to 98.2 % with 95 % confidence); always answering "fine" gives 97.6 %. '
         'The weakest class is "fault": it finds 0 of 48.',
         'Warning: this model is no better than always answering "fine" (accuracy 97.6 % and 97.6 %), and never answers fault.',
-        'If these classes are rare, give them more weight, as by `class_weight = "balanced"`. Otherwise try more rounds (`--rounds`) '
-        "or another `--learning-rate`.",
+        "Give the rare classes more weight with the task's `class_weight`, or try more rounds (`--rounds`) or another "
+        "`--learning-rate`.",
     ]
     assert verdict_on(version(1, metrics, **lineage_of(found))).sentences() == verdict.sentences()
 

@@ -47,8 +47,8 @@ function tabulate({ classes, confusion, numbers }: Assessment): readonly HTMLEle
     ...titledTable("Results by class", "Class", weakestFirst, [
       ["Examples", ({ examples }) => plain(examples)],
       ["Recall", ({ right, examples }) => share(right, examples)],
-      ["Answers", ({ answers }) => plain(answers)],
       ["Precision", ({ right, answers }) => share(right, answers)],
+      ["Answers", ({ answers }) => plain(answers)],
     ]),
     ...titledTable(
       "Confusion matrix: the answers for each correct class",
