@@ -66,6 +66,11 @@ def is_clearly_better(verdict: Verdict, metric: str, other: float, own: float) -
     return gain > CLEAR_DIFFERENCE if interval is None else gain > 0 and not interval[0] <= other <= interval[1]
 
 
+def name_best_round(number: int, rounds: int) -> str:
+    """Return the remark on a run that has published its best round."""
+    return f"This is round {number} of {rounds}, the best on the validation examples."
+
+
 def add_history(
     verdict: Verdict | None,
     history: Sequence[Mapping[str, float]],
@@ -87,7 +92,7 @@ def add_history(
             f"The weakest of {among.clients:,} clients is {among.worst_client}, with {format_metric(metric, among.worst)}."
         )
     if later_rounds is not None:
-        chosen = f"This is round {len(history)} of {len(history) + later_rounds}, the best on the validation examples."
+        chosen = name_best_round(len(history), len(history) + later_rounds)
         return verdict.model_copy(update={"remarks": (*remarks, chosen)})
     facts, last = metric_of(metric), history[-1][metric]
     _, number = max((facts.worsening(last, one[metric]), at) for at, one in enumerate(history, 1) if metric in one)

@@ -62,7 +62,8 @@ table{border-collapse:collapse;font-size:.9rem;overflow-wrap:normal}caption{text
 th,td{text-align:left;padding:.25rem .75rem .25rem 0;border-top:1px solid var(--edge);vertical-align:top;font-weight:400}
 thead th{border-top:0;color:var(--soft);font-weight:600;white-space:nowrap}.number{text-align:right;white-space:nowrap;
 font-variant-numeric:tabular-nums}
-.confusion{margin-top:1rem}.confusion table{min-width:min(100%,26rem)}.confusion td{padding:.25rem .6rem}.confusion strong{color:var(--good)}.confusion em{color:var(--bad);font-style:normal}
+.confusion{margin-top:1rem}.confusion table{min-width:min(100%,26rem)}
+.confusion td{padding:.25rem .6rem}.confusion strong{color:var(--good)}.confusion em{color:var(--bad);font-style:normal}
 .seen svg.example{max-width:13rem}
 tr.sum th,tr.sum td{font-weight:650}td.words{min-width:16rem}
 pre{background:var(--page);border:1px solid var(--edge);border-radius:.4rem;padding:.6rem .75rem;overflow-x:auto;margin:.4rem 0 .9rem;

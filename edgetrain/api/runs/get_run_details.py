@@ -21,7 +21,7 @@ from edgetrain.errors import RequestRefused
 from edgetrain.history.facts import CountedRound
 from edgetrain.history.reading import Stores, read_evaluation, read_round
 from edgetrain.history.redaction import redact_round
-from edgetrain.judging.verdicts import verdict_on
+from edgetrain.judging.verdicts import name_best_round, verdict_on
 from edgetrain.reporting import prices
 from edgetrain.reporting.costs import lines_of
 from edgetrain.stores.base import find_record, read_record
@@ -89,7 +89,11 @@ def _verdict(stores: Stores, row: RunRow) -> Verdict | None:
     if row.model_version is None:
         return None
     key = keys.model_file(row.task, row.model_version, keys.MANIFEST_FILE)
-    return verdict_on(read_record(stores.models, key, Manifest))
+    manifest = read_record(stores.models, key, Manifest)
+    verdict = verdict_on(manifest)
+    if verdict is None or manifest.lineage.get("keep") != "best":
+        return verdict
+    return verdict.model_copy(update={"remarks": (name_best_round(manifest.lineage["round"], row.rounds_done),)})
 
 
 def _hide_sites(evaluation: Evaluation, *, is_admin: bool) -> Verdict:
