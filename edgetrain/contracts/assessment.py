@@ -80,3 +80,10 @@ class Assessment(Contract):
         """Return what a version's lineage has."""
         first = {name: dict([*getattr(self, name).items()][:MAX_PUBLISHED_ROWS]) for name in ("classes", "numbers")}
         return self.model_copy(update={**first, "never_given": self.never_given[:MAX_PUBLISHED_ROWS], "worst": ()})
+
+
+class PublishedResult(Contract):
+    """The metrics with which a version was published, and those of their confidence intervals that are known."""
+
+    metrics: dict[str, float] = Field(default_factory=dict)
+    intervals: dict[str, tuple[float, float]] = Field(default_factory=dict)

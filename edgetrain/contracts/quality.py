@@ -123,9 +123,9 @@ class Verdict(Document):
         default=(), description="Of a run: its weakest client, and a clearly better round."
     )
 
-    def sentences(self) -> list[str]:
-        """Return what is said at the end of a training or a run. A detector's summary includes its warning."""
-        warning = None if self.assessment is None else self.warning
+    def sentences(self, *, is_promoted: bool = False) -> list[str]:
+        """Return what is said at the end of a training or a run. A detector's summary calls it poor, so a warning needs a promotion."""
+        warning = self.warning if is_promoted or self.assessment is not None else None
         return [*filter(None, (self.summary, self.training, warning, self.advice)), *self.remarks]
 
 

@@ -6,7 +6,7 @@ from typing import Any, Final, Literal, Self
 from pydantic import Field
 
 from edgetrain import keys, limits
-from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
 from edgetrain.contracts.metrics import CLIENT_MEANS
@@ -136,8 +136,8 @@ class RunRecord(Contract):
     examples: int | None = optional()
     #: True if the run asks its devices for metrics (`RunInput.asks_devices`).
     devices_report: bool = Field(default=False, exclude_if=lambda asks: not asks)
-    base_metrics: dict[str, float] | None = optional(
-        "Without rounds: those with which the measured version was published."
+    base_result: PublishedResult | None = optional(
+        "Without rounds: the result with which the measured version was published."
     )
     #: True if half of the test set chooses the best round, and the other half gives the metrics.
     divides_test_set: bool = Field(default=False, exclude_if=lambda divides: not divides)

@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec
-from edgetrain.contracts.assessment import Assessment, TestedBy
+from edgetrain.contracts import ReportedRound, RunRecord, TaskSpec, metric_of
+from edgetrain.contracts.assessment import Assessment, PublishedResult, TestedBy
 from edgetrain.contracts.evaluations import Evaluation, EvaluationDocument
 from edgetrain.contracts.metrics import CONSTANT_AP50, main_metric
 from edgetrain.contracts.quality import Findings, Quality, Verdict
@@ -21,7 +21,7 @@ CHANGED: Final = (
 def describe_evaluation(
     spec: TaskSpec,
     version: int | None,
-    published: Mapping[str, float],
+    published: PublishedResult | None,
     metrics: Mapping[str, float],
     quality: Quality | Assessment | None,
     *,
@@ -34,10 +34,11 @@ def describe_evaluation(
     verdict = verdict_of(metrics, quality, is_federated=True, deviation=deviation)
     verdict = verdict or Verdict(is_poor=False, summary="None of its metrics is defined on these examples.")
     metric, remarks, advice = main_metric(metrics), list[str](), verdict.advice
-    if metric in published:
-        before = format_metric(metric, published[metric])
-        remarks.append(f"When it was published, its {name_metric(metric)} was {before}.")
-        if metric in metrics and is_clearly_better(verdict, metric, published[metric], metrics[metric]):
+    if published is not None and metric in published.metrics and metric in metrics:
+        before = published.metrics[metric]
+        remarks.append(f"When it was published, its {name_metric(metric)} was {format_metric(metric, before)}.")
+        low, high = published.intervals.get(metric, (before, before))
+        if is_clearly_better(verdict, metric, high if metric_of(metric).is_error else low, metrics[metric]):
             remarks, advice = [*remarks, CHANGED], None
     baseline = {"ap50": metrics[CONSTANT_AP50]} if CONSTANT_AP50 in metrics else {}
     return Evaluation(
@@ -70,7 +71,7 @@ def describe_run_evaluation(run: RunRecord, spec: TaskSpec, reported: ReportedRo
     found = describe_evaluation(
         spec,
         run.input.base_version,
-        run.base_metrics or {},
+        run.base_result,
         reported.metrics,
         quality,
         examples=reported.examples,

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from edgetrain.contracts import Manifest, MetricSpread, metric_of
-from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.metrics import METRICS_DEVIATION, main_metric
 from edgetrain.contracts.quality import ASSESSMENT, QUALITY, Quality, Verdict
 from edgetrain.detection.verdicts import judge_detector
@@ -40,6 +40,12 @@ def read_quality_of(manifest: Manifest) -> Quality | Assessment | None:
     if ASSESSMENT in lineage:
         return Assessment.model_validate(lineage[ASSESSMENT])
     return Quality.model_validate(lineage[QUALITY]) if QUALITY in lineage else None
+
+
+def read_published_result(manifest: Manifest) -> PublishedResult:
+    """Return what a later evaluation of a version is compared with."""
+    found = read_quality_of(manifest)
+    return PublishedResult(metrics=manifest.metrics, intervals=found.intervals if isinstance(found, Assessment) else {})
 
 
 def verdict_on(manifest: Manifest, quality: Quality | Assessment | None = None) -> Verdict | None:

@@ -28,6 +28,7 @@ from edgetrain.errors import DataInvalid, InvalidRunInput, ObjectNotFound, RunTa
 from edgetrain.federated.privacy.example_origins import check_example_epsilon
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.federated.protocol.features import program_features
+from edgetrain.judging.verdicts import read_published_result
 from edgetrain.rounds.budget import can_afford_round
 from edgetrain.rounds.deleted_inputs import check_not_deleted
 from edgetrain.rounds.mask_seeds import masks_for
@@ -132,7 +133,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         example_uses=checked.example_uses,
         site_needs=checked.site_needs,
         devices_report=run_input.asks_devices(cloud_measures=bool(index.test_examples) and spec.trainer is None),
-        base_metrics=checked.base.metrics if run_input.is_evaluation and checked.base else None,
+        base_result=read_published_result(checked.base) if run_input.is_evaluation and checked.base else None,
         divides_test_set=run_input.keep == "best" and index.validation is None,
     )
 

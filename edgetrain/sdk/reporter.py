@@ -67,9 +67,9 @@ class Bars:
 SILENT: Final = Notes(lambda _: None)
 
 
-def note_verdict(reporter: Reporter, verdict: "Verdict | None") -> None:
+def note_verdict(reporter: Reporter, verdict: "Verdict | None", *, is_promoted: bool = False) -> None:
     """Show how good a model is, if it was measured."""
-    for sentence in () if verdict is None else verdict.sentences():
+    for sentence in () if verdict is None else verdict.sentences(is_promoted=is_promoted):
         reporter.note(sentence)
 
 

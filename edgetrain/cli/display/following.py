@@ -73,8 +73,10 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
     note_verdict(model.verdict)
     if (promotion := model.promotion) is not None:
         console.result(promotion.words(model.version))
-        for remark in filter(None, (promotion.warning, promotion.audience)):
-            console.note(remark)
+        said = () if model.verdict is None else model.verdict.sentences()
+        for remark in (promotion.warning, promotion.audience):
+            if remark is not None and remark not in said:
+                console.note(remark)
         if not promotion.is_promoted:
             console.note(f"To promote it anyway: `edgetrain models promote {model.task} --version {model.version}`.")
     console.note(f"Download the model with `edgetrain models download {model.task} --version {model.version}`.")

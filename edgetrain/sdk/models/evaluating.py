@@ -22,6 +22,7 @@ from edgetrain.detection.findings import findings_in
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import views
 from edgetrain.judging.evaluations import describe_evaluation, describe_findings, join_evaluations
+from edgetrain.judging.verdicts import read_published_result
 from edgetrain.runtime.frozen import measure
 from edgetrain.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
 from edgetrain.runtime.own_data import Reader
@@ -88,7 +89,7 @@ def evaluate_folder(
             program = load_program(read(spec.program_file), spec, delivery or _deliver_from(folder, spec))
         metrics, quality, examples, notes = _measure_program(program, lambda: read(keys.WEIGHTS_FILE), data)
     quality = quality.model_copy(update={"tested_by": "files"})
-    version, published = (None, {}) if manifest is None else (manifest.version, manifest.metrics)
+    version, published = (None, None) if manifest is None else (manifest.version, read_published_result(manifest))
     return describe_evaluation(
         spec, version, published, metrics, quality, examples=examples, tested_by="files", notes=notes
     )

@@ -56,10 +56,11 @@ class Run:
                 count(seen, progress.rounds or 0)
         if progress.status != "SUCCEEDED" and self.how != "complete":
             raise self.error()
-        result, reporter = self._result(), self._session.reporter
-        note_verdict(reporter, result.verdict)
-        if (promotion := result.run.model.promotion) is not None and promotion.warning is not None:
-            reporter.note(promotion.warning)
+        result = self._result()
+        promotion = result.run.model.promotion
+        note_verdict(
+            self._session.reporter, result.verdict, is_promoted=promotion is not None and promotion.is_promoted
+        )
         return result
 
     def follow(self) -> "Iterator[RunProgress]":
@@ -168,7 +169,5 @@ class Training:
                 if (epoch := epoch_of(line)) is not None:
                     count(epoch, epochs)
         document = ended(self._trainings, self._started)
-        note_verdict(reporter, document.verdict)
-        if document.status == "PROMOTED" and document.verdict is not None and document.verdict.warning is not None:
-            reporter.note(document.verdict.warning)
+        note_verdict(reporter, document.verdict, is_promoted=document.status == "PROMOTED")
         return document

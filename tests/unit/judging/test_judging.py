@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from edgetrain.contracts import Manifest, MetricSpread
-from edgetrain.contracts.assessment import Assessment
+from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.quality import lineage_of
 from edgetrain.judging.comparison import compare_versions, warn_about
 from edgetrain.judging.evaluations import describe_evaluation, join_evaluations
@@ -105,15 +105,16 @@ def test_a_version_without_metrics_is_not_called_worse():
     assert (comparison.is_worse, comparison.summary.endswith("version 2 was never measured.")) == (False, True)
 
 
-@pytest.mark.parametrize(("published", "has_changed"), [(0.999, True), (0.981, False)])
+@pytest.mark.parametrize(("published", "has_changed"), [((0.995, 1), True), ((0.96, 1), False), (None, True)])
 def test_an_evaluation_says_when_a_version_was_clearly_better_at_its_publication(published, has_changed):
-    found = describe_evaluation(PUMPS, 3, {"accuracy": published}, *assess(20, 12), examples=2000, tested_by="files")
+    before = PublishedResult(metrics={"accuracy": 0.999}, intervals={"accuracy": published} if published else {})
+    found = describe_evaluation(PUMPS, 3, before, *assess(20, 12), examples=2000, tested_by="files")
     assert ("may differ" in " ".join(found.verdict.remarks)) == has_changed
     assert (found.baseline["accuracy"], found.classes["fault"].right) == (0.976, 20)
 
 
 def test_two_evaluations_by_different_devices_are_not_on_the_same_examples():
-    first = describe_evaluation(PUMPS, 3, {}, *assess(20, 12), examples=2000, tested_by="devices")
+    first = describe_evaluation(PUMPS, 3, None, *assess(20, 12), examples=2000, tested_by="devices")
     second = first.model_copy(update={"version": 2})
     assert join_evaluations(first, second).comparison.is_same_data
     assert not join_evaluations(first, second.model_copy(update={"measured_by": ("b",)})).comparison.is_same_data
