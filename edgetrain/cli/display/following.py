@@ -74,8 +74,8 @@ def _tell(document: "RunDocument | None", *, as_json: bool) -> None:
     if (promotion := model.promotion) is not None:
         console.result(promotion.words(model.version))
         said = () if model.verdict is None else model.verdict.sentences()
-        for remark in (promotion.warning, promotion.audience):
-            if remark is not None and remark not in said:
+        for remark in filter(None, (promotion.warning, promotion.audience)):
+            if remark not in said:
                 console.note(remark)
         if not promotion.is_promoted:
             console.note(f"To promote it anyway: `edgetrain models promote {model.task} --version {model.version}`.")
