@@ -29,23 +29,40 @@ PARTS: Final = ("hour", "weekday", "season", "year")
 NUMBER: Final = Number("A", mean=7.0, gaps=True)
 FLAG: Final = Number("A", mean=0.25)
 WORD: Final = Category("A", ["Straße", "B 1", "1.5", "7", "1e+20", "1e-05", "\u0131", "Σοφός", "none"], gaps=True)
-DAY_FIRST, MONTH_FIRST = Date("A", PARTS, mean=24.5, day_first=True, gaps=True), Date("A", PARTS, mean=24.5)
+DAY_FIRST, MONTH_FIRST = (
+    Date("A", PARTS, mean=24.5, day_first=True, gaps=True),
+    Date("A", PARTS, mean=24.5, day_first=False),
+)
 #: A column, and what is typed into its field, separated by `|`.
 TYPED: Final[Sequence[tuple[Column, str]]] = (
     (NUMBER, "81.5| 81,5 |1.234|1,234|1,234.5|1.234,5|1 234,5|1'234|-1e3|+.5|5.|1_000|(4.5)|4.5-|\u22123|\uff11\uff12|TRUE|1e39"),
     (NUMBER, "|NA|n/a|#DIV/0!|?|-999|-999.0|Unknown|none|yes|warm|inf|0x10|1,2,3|12 kg"),
     (Number("A"), "|2"),
     (Number("A", mean=7.0, unit="kg"), "12 kg|12,5kg|kg|12|12 g"),
-    (FLAG, "yes|No|wahr|Y|1|"),
+    (FLAG, "yes|No|wahr|Y|F|1|"),
     (WORD, "STRASSE| b\u00a0 1|\uff22 1|B\u200b 1|1,50|7.0|100000000000000000000|0.00001|I|\u0131|ΣΟΦΌΣ|None|other||-999"),
     (Category("A", ["no", "yes"]), "Y|0|TRUE|nein|maybe"),
     (Category("A", ["1.23456789012346e+15", "1.23456789012344e+15"]), "1234567890123445|1234567890123455"),
     (DAY_FIRST, "2024-02-29|2024/2/3 7:05|2024-02-03T19:05:09.25Z|2024-02-03 19:05+02:00|01.02.2024|31/12/1999 12:30 AM"),
     (DAY_FIRST, "12/31/2024|2023-02-29|24:00|7:05 pm|0:00|today|"),
-    (MONTH_FIRST, "01/02/2024|12-31-2024 12:00pm|31/12/2024|"),
+    (MONTH_FIRST, "01/02/2024|12-31-2024 12:00pm|31/12/2024||07.02.2023|13.02.2023|02.02.2023"),
+    (Date("A", PARTS), "07.02.2023|02.13.2023|07/02/2023|13/02/2023|02/13/2023|02/02/2023|2023-02-07 06:00+09:00|6:00|None"),
+    (Date("A", PARTS, zone="+09:00"), "2023-02-07 06:00|2023-02-06T21:00Z|2023-02-06 21:00:00+00|2023-02-06 17:30-0330|1675717200000"),
+    (Date("A", PARTS, zone="local"), "2023-02-07T06:00Z|2023-02-07 06:00+09:00|1675749600000|-86400000|1675749600|20230207|0"),
+    (Date("A", ["hour"], zone="-05:00"), "7:05 pm|0:00|06:00:00+00|06:00 UTC|2023-02-07 06:00"),
+    (Number("A", mean=1.2), "1,025|1.025|-nan"),
+    (Number("A", mean=1300.0, deviation=200.0), "1,250|1.250"),
+    (Number("A", mean=88.0, deviation=250.0), "9,999"),
+    (Number("A", mean=88.0, deviation=250.0, thousands=","), "9,999|9.999"),
+    (Number("A", mean=1.2, decimal=","), "1,025|1.025|1.5"),
+    (Number("A", mean=400.0, deviation=900.0, decimal=","), "1,025|1.025"),
+    (Number("A", mean=400.0, deviation=900.0, decimal=",", thousands="."), "1,025|1.025|1.025,5"),
+    (Category("A", ["007", "7", "250.1", "250.10", "012", "NA", "None"]), "007|7|07|7.0|250.1|250.10|250.100|12|NA|None|nil|?"),
+    (Category("A", ["1", "2", "0"]), "None|yes|TRUE|-0|2,0"),
+    (Category("A", ["maybe", "no", "yes"]), "Y|n|1|2"),
 )  # fmt: skip
 ONLY_PYTHON: Final[Sequence[tuple[Column, str]]] = (
-    (NUMBER, "\u0663|-nan"),
+    (NUMBER, "\u0663"),
     (WORD, "\u0667"),
     (DAY_FIRST, "1.2.24|3 Feb 2024"),
 )
@@ -59,6 +76,16 @@ FILES: Final[Sequence[tuple[Column, str]]] = (
     (NUMBER, "A;B\n1.234;2\n"),
     (NUMBER, "A;B\n1.234;2.5\n100;3\n"),
     (NUMBER, "A;B\n1.5;2\n1,5;3\n"),
+    (NUMBER, 'A,B\n1.234,2\n"1.300,5",3\n'),
+    (Number("A"), "A;B\n1,025;2\n"),
+    (Number("A"), "A;B\n1.025;2\n"),
+    (Number("A", mean=1.2), "A;B\n1.025;2\n"),
+    (Number("A", mean=1300.0, deviation=200.0), "A;B\n1.250;2\n1,250;2\n"),
+    (Number("A", decimal="."), "A;B\n1.025;2\n"),
+    (Category("A", ["average", "good"]), "A,B\ngood,2\ngood,4\naverage,3\n"),
+    (NUMBER, "Readings of May\n\n# made by hand\nA;B\n1;2\n# pause\nA;B\n3;4\nSource: the logger\n"),
+    (NUMBER, '"A","B"\n"1",1.5,2\n'),
+    (NUMBER, "# A,B\n1,2,\n3,4,\n"),
     (NUMBER, "A\tB\r1\t2\r3\t4"),
     (NUMBER, "A,C\n1,2\n"),
     (NUMBER, "A,B,B\n1,2,3\n"),
@@ -162,7 +189,7 @@ def _encoded(columns: Columns, name: str, text: str) -> Case:
     spec = spec_of((columns.width,), "ab", table_columns=columns.to_json())
     try:
         table: Table = _read(spec, name, text.encode())
-        expected = {"x": columns.encode(table).ravel().tolist(), "lines": table.lines.tolist()}
+        expected = {"x": columns.encode(table, alone=True).ravel().tolist(), "lines": table.lines.tolist()}
     except (InputInvalid, DataFileInvalid):
         return {"columns": columns.to_json(), "expected": None}
     notes = [remark for remark, _ in table.notes if not remark.startswith("Skipped")]

@@ -3,16 +3,19 @@ import { readdirSync, readFileSync } from "node:fs";
 import { defineConfig, type Plugin } from "vite";
 
 const NOTICE = `Edgetrain's web app, and the software that it contains: LiteRT.js (@litertjs/core and @litertjs/wasm-utils, with their WebAssembly),
-Copyright Google LLC. All of it is licensed under the Apache License, Version 2.0, below.
+Copyright Google LLC. Both are licensed under the Apache License, Version 2.0, below. The licences of further packages follow it.
 
 `;
+const OTHER_PACKAGES = ["fast-png", "fflate", "iobuffer"];
 
 /** Add the licences of the bundled software to the bundle. */
 function licences(): Plugin {
   return {
     name: "licences",
     generateBundle() {
-      const source = NOTICE + readFileSync(new URL("../LICENSE", import.meta.url), "utf8");
+      const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
+      const others = OTHER_PACKAGES.map((name) => `\n\n${name}\n\n${read(`node_modules/${name}/LICENSE`)}`);
+      const source = NOTICE + read("../LICENSE") + others.join("");
       this.emitFile({ type: "asset", fileName: "licences.txt", source });
     },
   };

@@ -1,6 +1,6 @@
 """Interfaces of the services that the routes use. Their methods raise `ServiceBusy` when a service cannot answer."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from typing import Protocol
 
 from edgetrain.federated.headers import ByteSource
@@ -52,9 +52,16 @@ class Endpoints(Protocol):
         ...
 
     def predict(
-        self, task: str, body: bytes, media_type: str, *, min_score: float | None, max_detections: int | None
+        self,
+        task: str,
+        body: bytes,
+        media_type: str,
+        *,
+        min_score: float | None,
+        max_detections: int | None,
+        notation: Mapping[str, str],
     ) -> Predicted:
-        """Return the live version's answers to JSON, a CSV file or an image."""
+        """Return the live version's answers to JSON, a CSV file or an image. `notation` says how rows are written."""
         ...
 
 

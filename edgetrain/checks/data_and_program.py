@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol
 
 from edgetrain.contracts import AT_SITES, INPUT_NAMES, TABLE_COLUMNS, DataIndex, TaskSpec, TensorSpec
+from edgetrain.contracts.columns import without_notations
 from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.errors import TaskChanged
 
@@ -100,8 +101,8 @@ def difference(index: DataIndex, trained: Trained) -> tuple[str, str] | None:
 
 def columns_sha256(trained: Trained) -> str | None:
     """Return the checksum of a task's encoding of table columns, if it has one."""
-    columns = trained.preprocessing.get(TABLE_COLUMNS)
-    return columns and hashlib.sha256(json.dumps(columns, sort_keys=True).encode()).hexdigest()
+    columns = without_notations(trained.preprocessing.get(TABLE_COLUMNS))
+    return None if not columns else hashlib.sha256(json.dumps(columns, sort_keys=True).encode()).hexdigest()
 
 
 def reads_alike(live: TaskSpec, new: TaskSpec) -> bool:
@@ -109,7 +110,7 @@ def reads_alike(live: TaskSpec, new: TaskSpec) -> bool:
     names = [spec.preprocessing.get(INPUT_NAMES) for spec in (live, new)]
     return (
         (live.kind, live.labels) == (new.kind, new.labels)
-        and live.preprocessing.get(TABLE_COLUMNS) == new.preprocessing.get(TABLE_COLUMNS)
+        and columns_sha256(live) == columns_sha256(new)
         and (not all(names) or names[0] == names[1])
     )
 

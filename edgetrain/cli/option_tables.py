@@ -11,7 +11,7 @@ import typer
 
 from edgetrain.checks.run_options import OPTIONS, RUN, RunOptions
 from edgetrain.cli.numbers import share
-from edgetrain.sdk.data.options import MEASURING, READING, DataOptions
+from edgetrain.sdk.data.options import MEASURING, NOTATION, READING, DataOptions
 from edgetrain.support.options import flag, option_of
 
 Command = Callable[..., None]
@@ -40,6 +40,11 @@ def with_data_options(command: Command) -> Command:
 def with_reading_options(command: Command) -> Command:
     """Do the same with only the options that say how a table's file is read."""
     return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in READING}, DataOptions)
+
+
+def with_notation_options(command: Command) -> Command:
+    """Do the same with the options that say how a table's cells are written."""
+    return _expanded(command, "options", {name: DataOptions.__annotations__[name] for name in NOTATION}, DataOptions)
 
 
 def with_measuring_options(command: Command) -> Command:
@@ -73,7 +78,7 @@ def _expanded(command: Command, whole: str, table: Mapping[str, Any], combine: C
 
     @wraps(command)
     def run(**values: Any) -> None:
-        combined = combine(**{name: values.pop(name) for name in table})
+        combined = combine(**{name: values.pop(name, None) for name in table})
         command(**{whole: combined}, **values)
 
     parameters = [one for own in signature.parameters.values() for one in (added if own.name == whole else [own])]

@@ -21,7 +21,12 @@ class InputColumn(Contract):
     takes_gaps: bool = Field(description="Whether its value may be null or empty.")
     values: tuple[str, ...] | None = optional("The known categories. Any other counts as none of them.")
     unit: str | None = optional("Text that may stand before or after a number.")
-    day_first: bool | None = optional("Whether 01/02/2024 is in February.")
+    day_first: bool | None = optional("Whether 01/02/2024 is in February, if the training data have shown it.")
+    zone: str | None = optional(
+        "The zone to which times are converted, such as +09:00; `local` if they have to be without one."
+    )
+    decimal: str | None = optional("The decimal mark of the training data.")
+    thousands: str | None = optional("The mark between thousands in the training data.")
 
 
 class ModelInterface(Contract):

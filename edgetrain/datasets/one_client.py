@@ -14,7 +14,7 @@ from edgetrain.datasets.client_parts import rows_of
 from edgetrain.datasets.opening import Folder
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.runtime.own_data import Inputs
-from edgetrain.tables import Columns, Date
+from edgetrain.tables import Columns
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.text.option_words import Words, worded
 
@@ -77,7 +77,7 @@ def read_client(folder: Folder, spec: TaskSpec, words: Words) -> ClientExamples:
         DataFileInvalid: the files do not fit the task. The message may quote them, so it is only for the owner.
     """
     with for_the_owner(words):
-        source = folder.source(described_task(spec, folder.options.tables.day_first))
+        source = folder.source(described_task(spec))
         if source.weighted and not spec.weighted:
             raise DataFileInvalid(
                 f"the data in {folder.path} have a {SAMPLE_WEIGHT}, and task {spec.task} takes none: remove it, or ask the operator for "
@@ -123,13 +123,10 @@ class _Described(Task):
         raise UsageError(f"task {self.name} has no data of its own at a site or on a device")
 
 
-def described_task(spec: TaskSpec, day_first: bool | None = None) -> Task:
-    """Return the task that the readers take. `day_first` is the owner's order of dates, which replaces the task's."""
+def described_task(spec: TaskSpec) -> Task:
+    """Return the task that the readers take."""
     known = spec.preprocessing
     columns = Columns.of_json(known[TABLE_COLUMNS]) if TABLE_COLUMNS in known else None
-    if columns is not None and day_first is not None:
-        own = (replace(one, day_first=day_first) if isinstance(one, Date) else one for one in columns.columns)
-        columns = Columns(*own, missing=columns.missing)
     return _Described().changed(
         name=spec.task,
         kind=spec.kind,

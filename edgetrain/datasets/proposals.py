@@ -11,7 +11,7 @@ from edgetrain.contracts import TaskOrigin
 from edgetrain.datasets.images.networks import MOBILENET, SMALL, SMALL_SIDE
 from edgetrain.datasets.images.survey import USUAL_PIXELS
 from edgetrain.datasets.tabular.survey import TableSurvey
-from edgetrain.tables.columns import Category, Column, Columns
+from edgetrain.tables.columns import Category, Column, describe_column
 
 if TYPE_CHECKING:
     from edgetrain.datasets.public.files import PublicFiles
@@ -317,7 +317,7 @@ client = ClientSettings(
 
 
 def _column_source(column: Column) -> str:
-    fields = Columns(column).to_json()["columns"][0]
+    fields = describe_column(column)
     unnamed = [_source(fields.pop(name)) for name in ("name", "values", "parts") if name in fields]
     named = [f"{name}={_source(value)}" for name, value in fields.items() if name != "kind"]
     line = f"{type(column).__name__}({', '.join([*unnamed, *named])})"

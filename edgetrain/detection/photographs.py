@@ -2,10 +2,22 @@
 
 from dataclasses import dataclass
 
+from PIL import Image
+
 from edgetrain import limits
-from edgetrain.detection.pictures import Rgb, decode, fitting, is_deep, open_image, orientation_of, resize, shrink_parts
-from edgetrain.detection.structure import END_OF_PICTURE, JPEG, Essence, damaged, essence
-from edgetrain.errors import PictureInvalid
+from edgetrain.detection.pictures import (
+    OwnImage,
+    fitting,
+    is_deep,
+    media_type,
+    open_image,
+    orientation_of,
+    own_essence,
+    read_rgb,
+    shrink_parts,
+    to_jpeg,
+)
+from edgetrain.detection.structure import END_OF_PICTURE, JPEG, damaged
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +40,7 @@ def read_header(body: bytes) -> Header:
     Raises:
         PictureInvalid: it is neither JPEG nor PNG, is truncated, or has more pixels than can be decoded.
     """
-    picture = _essence(body)
+    picture = own_essence(body)
     if picture.media_type == JPEG and not picture.body.endswith(bytes((0xFF, END_OF_PICTURE))):
         raise damaged("it ends too early")
     is_large = len(body) > limits.PICTURE_BYTES or max(picture.width, picture.height) > limits.PICTURE_SIDE
@@ -36,40 +48,12 @@ def read_header(body: bytes) -> Header:
 
 
 def scale(body: bytes) -> bytes:
-    """Convert an image of any size into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in width and height.
+    """Convert an image of any size and format into an upright JPEG of at most `limits.DETECTION_SIDE` pixels in width and height.
 
     Raises:
         PictureInvalid: see `read_header`, or a pixel cannot be decoded.
     """
-    return shrink_parts(_essence(body)).body
-
-
-def read_photograph(body: bytes) -> Rgb:
-    """Decode an image of any size as `read_picture` does. A JPEG that the API would refuse is decoded at a fraction of its size.
-
-    Raises:
-        PictureInvalid: see `scale`.
-    """
-    picture = _essence(body)
-    is_large = max(picture.width, picture.height) > limits.PICTURE_SIDE
-    return decode(picture, fitting((picture.width, picture.height), limits.DETECTION_SIDE) if is_large else None)
-
-
-def read_scaled(body: bytes, height: int, width: int) -> Rgb:
-    """Decode an image of any size and stretch it to [height, width, 3], quickly: a JPEG is decoded no larger than needed.
-
-    Raises:
-        PictureInvalid: see `scale`.
-    """
-    side = max(height, width)  # EXIF may swap the sides
-    return resize(decode(_essence(body), (side, side)), height, width)
-
-
-def _essence(body: bytes) -> Essence:
-    picture = essence(body, largest=limits.PHOTOGRAPH_BYTES, side=limits.PHOTOGRAPH_SIDE)
-    if picture.width * picture.height > limits.PHOTOGRAPH_PIXELS:
-        raise PictureInvalid(
-            f"the image has {picture.width} x {picture.height} pixels: expected at most {limits.PHOTOGRAPH_PIXELS:,} in total",
-            code="picture_dimensions",
-        )
-    return picture
+    if body and media_type(body) is None:
+        image = Image.fromarray(read_rgb(OwnImage(body)))
+        return to_jpeg(image.resize(fitting(image.size, limits.DETECTION_SIDE), Image.Resampling.BILINEAR))
+    return shrink_parts(own_essence(body)).body

@@ -1,4 +1,4 @@
-"""Read images from untrusted senders: JPEG and PNG, recognised by their content. Nothing is decoded before its size is known."""
+"""Decode images, alike for every entrance. Untrusted senders have JPEG and PNG. Nothing is decoded before its size is known."""
 
 import io
 from collections.abc import Iterator
@@ -22,17 +22,19 @@ __all__ = [
     "JPEG",
     "PNG",
     "UPPER_BITS",
+    "ImageFile",
+    "OwnImage",
     "Picture",
     "Rgb",
     "Shrunk",
-    "decode",
     "is_deep",
     "media_type",
+    "own_essence",
     "own_formats",
-    "read_levels",
     "read_own_header",
-    "read_own_picture",
     "read_picture",
+    "read_pixels",
+    "read_rgb",
     "resize",
     "resize_levels",
     "shrink",
@@ -97,62 +99,73 @@ class Shrunk:
     height: int
 
 
+@dataclass(frozen=True)
+class OwnImage:
+    """The bytes of an image whose owner reads it: like a trusted file, it may be larger than the API allows, or have another format."""
+
+    body: bytes
+
+
+#: An image's file: anybody's bytes, or a trusted one.
+ImageFile = bytes | Path | OwnImage
+
+
 def read_picture(body: bytes) -> Picture:
-    """Decode a JPEG or PNG file into an upright (EXIF) RGB image. Transparent pixels become white, 16 bits per channel become 8.
+    """Decode anybody's JPEG or PNG file as `read_rgb` does.
 
     Raises:
         PictureInvalid: it is not an image, is damaged, or exceeds the `limits`; `code` says which.
     """
     source = essence(body)
-    return Picture(decode(source), source.media_type)
+    return Picture(np.asarray(_rgb(_decode(open_image(source)))), source.media_type)
 
 
-def decode(source: Essence, least: tuple[int, int] | None = None) -> Rgb:
-    """Do the same as `read_picture` for a file whose essence is known.
-
-    With `least` (width, height), a JPEG is decoded at 1/2, 1/4 or 1/8 of its size if it is then still that large.
-    """
-    image = open_image(source)
-    if least is not None:
-        image.draft(None, least)
-    return np.asarray(_upright(_rgb(_loaded(image)), orientation_of(image)))
-
-
-def read_own_picture(path: Path) -> Rgb:
-    """Decode a trusted file of any format that Pillow reads, as `read_picture` does. A large JPEG is decoded at a fraction of its size.
+def read_rgb(file: ImageFile) -> Rgb:
+    """Decode an image, upright (EXIF) and in RGB. Transparent pixels become white, 16 bits per channel become 8.
 
     Raises:
-        PictureInvalid: it is damaged, or has more than `limits.PHOTOGRAPH_PIXELS`.
+        PictureInvalid: it is not an image, is damaged, or exceeds the `limits`; `code` says which.
     """
-    with _own_image(path) as image:
-        if max(image.size) > limits.PICTURE_SIDE:
-            image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
-        return np.asarray(_upright(_rgb(_loaded(image)), orientation_of(image)))
+    with _open_file(file) as image:
+        return np.asarray(_rgb(_decode(image)))
 
 
-def read_own_header(path: Path) -> tuple[tuple[int, int], bool]:
-    """Return a trusted file's (width, height) as stored, and whether `read_levels` decodes it. Raises as `read_own_picture` does."""
-    with _own_image(path) as image:
-        return image.size, image.mode.startswith(DEEP_MODES)
-
-
-def read_levels(picture: Path | bytes) -> Levels | None:
-    """Decode a grey image with more than 8 bits (a trusted file, or anybody's bytes) without rounding or clipping; None for others.
+def read_pixels(file: ImageFile) -> Rgb | Levels:
+    """Do the same as `read_rgb`, but return a grey image with more than 8 bits as `Levels`, without rounding or clipping.
 
     Whole numbers are divided by 256, and floats stay. The scale never depends on the pixels, so it is the same for all clients.
 
     Raises:
-        PictureInvalid: see `read_own_picture`, or a pixel is not finite.
+        PictureInvalid: see `read_rgb`, or a pixel is not finite.
     """
-    if isinstance(picture, bytes) and not is_deep(picture):
-        return None
-    with _own_image(picture) if isinstance(picture, Path) else open_image(essence(picture)) as image:
+    with _open_file(file) as opened:
+        image = _decode(opened)
         if not image.mode.startswith(DEEP_MODES):
-            return None
-        levels = np.asarray(_upright(_loaded(image), orientation_of(image)), np.float32)
+            return np.asarray(_rgb(image))
+        levels = np.asarray(image, np.float32)
         if not np.isfinite(levels).all():
             raise PictureInvalid("a pixel is NaN or infinite: expected numbers")
         return levels if image.mode == "F" else levels / np.float32(256)
+
+
+def read_own_header(path: Path) -> tuple[tuple[int, int], bool]:
+    """Return a trusted file's (width, height) as stored, and whether it has `Levels`. Raises as `read_rgb` does."""
+    with _open_file(path) as image:
+        return image.size, image.mode.startswith(DEEP_MODES)
+
+
+def own_essence(body: bytes) -> Essence:
+    """Return the necessary parts of a JPEG or PNG file of its owner, which may be larger than the API allows."""
+    source = essence(body, largest=limits.PHOTOGRAPH_BYTES, side=limits.PHOTOGRAPH_SIDE)
+    _check_pixels(source.width, source.height)
+    return source
+
+
+def _decode(image: Image.Image) -> Image.Image:
+    """Decode an image and turn it upright. A JPEG that is larger than the API allows is decoded at a fraction of its size."""
+    if max(image.size) > limits.PICTURE_SIDE:
+        image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
+    return _upright(_loaded(image), orientation_of(image))
 
 
 def resize_levels(levels: Levels, height: int, width: int) -> Levels:
@@ -166,14 +179,16 @@ def is_deep(start: bytes) -> bool:
 
 
 @contextmanager
-def _own_image(path: Path) -> Iterator[Image.Image]:
+def _open_file(file: ImageFile) -> Iterator[Image.Image]:
+    """Open an image within the limits for its sender. The bytes of a JPEG or PNG reach the decoder without their metadata."""
+    if isinstance(file, bytes) or (isinstance(file, OwnImage) and media_type(file.body)):
+        yield open_image(essence(file) if isinstance(file, bytes) else own_essence(file.body))
+        return
     usual, Image.MAX_IMAGE_PIXELS = Image.MAX_IMAGE_PIXELS, None
     try:
-        with Image.open(path, formats=sorted({*own_formats().values()})) as image:
-            if image.width * image.height > limits.PHOTOGRAPH_PIXELS:
-                raise PictureInvalid(
-                    f"it has {image.width:,} x {image.height:,} pixels: expected at most {limits.PHOTOGRAPH_PIXELS:,} in all"
-                )
+        source = file if isinstance(file, Path) else io.BytesIO(file.body)
+        with Image.open(source, formats=sorted({*own_formats().values()})) as image:
+            _check_pixels(image.width, image.height)
             yield image
     except (OSError, ValueError) as error:
         raise _undecodable(error) from error
@@ -181,9 +196,17 @@ def _own_image(path: Path) -> Iterator[Image.Image]:
         Image.MAX_IMAGE_PIXELS = usual
 
 
+def _check_pixels(width: int, height: int) -> None:
+    if width * height > limits.PHOTOGRAPH_PIXELS:
+        raise PictureInvalid(
+            f"it has {width:,} x {height:,} pixels: expected at most {limits.PHOTOGRAPH_PIXELS:,} in total",
+            code="picture_dimensions",
+        )
+
+
 @cache
 def own_formats() -> dict[str, str]:
-    """Return the endings of the files that `read_own_picture` reads, with Pillow's names of their formats."""
+    """Return the endings of the files that are read from their owner, with Pillow's names of their formats."""
     endings = Image.registered_extensions()
     return {ending: name for ending, name in endings.items() if name in Image.OPEN and name not in NO_PICTURES}
 

@@ -16,7 +16,9 @@ PNG: Final = "image/png"
 #: Media type -> the first bytes of its files.
 SIGNATURES: Final = {JPEG: b"\xff\xd8\xff", PNG: b"\x89PNG\r\n\x1a\n"}
 
-MARKER: Final = re.compile(rb"\xff+([^\x00\xff])")
+#: Some cameras write a few bytes between two segments of a header, which decoders skip.
+STRAY_BYTES: Final = 16
+MARKER: Final = re.compile(rb"(?:[^\xff]|\xff\x00){,%d}\xff+([^\x00\xff])" % STRAY_BYTES)
 #: The next marker in a scan's data, in which 0xFF is written as FF 00 and restarts may occur. With `\xff+` it takes 20 times as long.
 MARKER_IN_SCAN: Final = re.compile(rb"\xff([\x02-\xcf\xd8-\xfe])")
 START_OF_SCAN: Final = 0xDA

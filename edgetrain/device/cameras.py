@@ -10,16 +10,16 @@ import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
-from dataclasses import replace
 from typing import Final
 
-from edgetrain.detection.photographs import read_scaled
+from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.device import video
 from edgetrain.device.feeds import next_piece
 from edgetrain.device.frames import Frames
 from edgetrain.device.http import READ_SECONDS
 from edgetrain.device.inputs import LOOK_SECONDS, STANDARD_INPUT, Input, Picture, Source
 from edgetrain.errors import ApiUnavailable, InputInvalid, PictureInvalid, UsageError
+from edgetrain.prediction.images import Photograph
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.refusals import not_taken
 
@@ -50,7 +50,8 @@ class Camera(Source):
         self._reported: dict[str, float] = {}
         #: What ended a thread; `read` raises it.
         self._failure: Exception | None = None
-        self._frames, self._shape = 0, (0, 0)
+        self._frames = 0
+        self._interface: ModelInterface | None = None
         #: When `fps` allows the next image, and when the model will probably be ready for it.
         self._allowed_at = self._needed_at = -math.inf
         self._decoding_seconds = self._answering_seconds = 0.0
@@ -68,7 +69,7 @@ class Camera(Source):
         if predictor.interface.takes != "pictures":
             raise UsageError(f"--camera is given, but {not_taken(predictor.interface, 'images')}")
         with self._changed:
-            self._shape, self._needed_at = (predictor.interface.shape[0], predictor.interface.shape[1]), -math.inf
+            self._interface, self._needed_at = predictor.interface, -math.inf
             self._start(is_once=is_last)
             if self._decoded is None:
                 self._changed.notify_all()
@@ -139,7 +140,7 @@ class Camera(Source):
                 continue
             with self._changed:
                 self._frames += 1
-                self._newest = Picture(self._name, frame, self._frames, time.time())
+                self._newest = Picture(self._name, Photograph(frame), self._frames, time.time())
                 self._changed.notify_all()
         return self._frames > before
 
@@ -152,10 +153,10 @@ class Camera(Source):
     # --- the decoding thread
 
     def _decode_all(self) -> None:
-        while (picture := self._take_newest()) is not None:
+        while (picture := self._take_newest()) is not None and self._interface is not None:
             began = self._clock()
             try:
-                picture = replace(picture, rgb=read_scaled(picture.body, *self._shape))
+                picture.image.example(self._interface)
             except PictureInvalid as error:
                 self._report(f"{self._name}: a frame was skipped: {error}")
                 continue

@@ -10,8 +10,7 @@ from edgetrain import __version__, limits
 from edgetrain.contracts import DeviceReport, VersionFailure
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.detection.detections import Detection
-from edgetrain.detection.photographs import read_photograph, scale
-from edgetrain.detection.pictures import Rgb
+from edgetrain.detection.photographs import scale
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.choice import Choice
 from edgetrain.device.doubts import find_doubtful_class
@@ -19,8 +18,10 @@ from edgetrain.device.keeping import Keeper
 from edgetrain.device.models import Models
 from edgetrain.device.own_model import OwnModel
 from edgetrain.device.queue import Queue, Sighting
+from edgetrain.device.scenes import as_rgb
 from edgetrain.errors import ApiRefused, ApiUnavailable, ModelDiverged, ReleaseRefused, UsageError
 from edgetrain.prediction.answers import Answers
+from edgetrain.prediction.images import Photograph
 from edgetrain.prediction.predictor import Inputs, Predictor
 
 
@@ -100,27 +101,30 @@ class Device:
         self._pictures += len(inputs)
         return Seen(*answer)
 
-    def look(self, body: bytes, rgb: Rgb | None = None) -> Seen | None:
-        """Answer a JPEG or PNG of any size as `predict` does. Images that are useful for training are kept, and a detector's queued.
-
-        `rgb` is the image as the model takes it, if it is decoded already.
+    def look(self, file: bytes | Photograph) -> Seen | None:
+        """Answer an image of any size as `predict` does. Images that are useful for training are kept, and a detector's queued.
 
         Raises:
             PictureInvalid: it is not a valid image.
         """
-        rgb = read_photograph(body) if rgb is None else rgb
-        seen = self.predict([rgb])
+        image = Photograph(file) if isinstance(file, bytes) else file
+        running, body = self.models.running, image.body
+        if running is not None and running.predictor.interface.takes == "pictures":
+            image.example(running.predictor.interface)  # so that its faults are not called those of a row
+        seen = self.predict([image])
         if seen is None:
             return None
-        if seen.answers.detections is None:
-            if self._keeper is not None and _can_keep(seen.answers.interface):
-                doubtful = find_doubtful_class(seen.answers)
-                self._keeper.offer(body, rgb, detections=None, doubtful=doubtful, labels=seen.answers.labels)
-            return seen
-        if self._keeper is not None:
+        interface, found = seen.answers.interface, seen.answers.detections
+        if self._keeper is not None and _can_keep(interface):
             self._keeper.offer(
-                body, rgb, detections=seen.detections, doubtful=seen.doubtful, labels=seen.answers.labels
+                body,
+                as_rgb(image.example(interface)),
+                detections=None if found is None else seen.detections,
+                doubtful=find_doubtful_class(seen.answers) if found is None else seen.doubtful,
+                labels=seen.answers.labels,
             )
+        if found is None:
+            return seen
         now = self._clock()
         if now - self._kept_at >= self._choice.pause and self._choice.takes(self._pictures, seen.doubtful):
             self._kept_at = now

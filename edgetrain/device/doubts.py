@@ -9,6 +9,7 @@ from edgetrain.detection.detections import Detection
 from edgetrain.detection.thresholds import lowest_doubtful
 from edgetrain.prediction.answers import Answers, best_scores
 from edgetrain.prediction.predictor import Inputs, Predictor
+from edgetrain.text.option_words import as_flag
 
 #: Reported detections with a lower score are doubtful, if the version has no doubt score.
 DOUBTFUL_SCORE: Final = 0.6
@@ -34,7 +35,7 @@ class Doubts:
         Raises as `Predictor.predict` does.
         """
         if self.score is None or predictor.detector is None:
-            answers = predictor.predict(inputs)
+            answers = predictor.predict(inputs, words=as_flag)
             return answers, _below(DOUBTFUL_SCORE, answers)
         least = predictor.detector.spec.min_score
         wider = predictor.predict(inputs, min_score=lowest_doubtful(least, self.score))

@@ -1,26 +1,34 @@
 """The bytes of a live camera: from its URL, or from standard input."""
 
 import io
+import re
 import select
+import ssl
 from collections.abc import Generator
-from typing import Final
-from urllib.parse import unquote
+from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import unquote, unquote_to_bytes, urljoin, urlsplit
 
 import urllib3
 
 from edgetrain.device.http import CONNECT_SECONDS
 from edgetrain.errors import ApiUnavailable, UsageError
-from edgetrain.support.proxies import pools
+from edgetrain.support.proxies import proxy_for
+
+if TYPE_CHECKING:
+    import requests
 
 PIECE_BYTES: Final = 1 << 16
 #: Seconds after which a silent pipe lets its reader check whether it should stop.
 PIPE_SECONDS: Final = 1.0
+MAX_REDIRECTS: Final = 5
+UNAUTHORIZED: Final = 401
 #: What to do about a status.
 REMEDIES: Final = {
-    401: "write the URL as http://USER:PASSWORD@HOST/..., or, for digest authentication, use "
-    "`curl -sN --digest -u USER URL | edgetrain device run --camera -`",
+    UNAUTHORIZED: "check user and password, and write the URL as http://USER:PASSWORD@HOST/...",
     404: "check the path of its stream or snapshot in the camera's manual",
 }
+#: A URL's scheme, its account, and the rest. A password may have any character, but a port before a path is none.
+ACCOUNT: Final = re.compile(r"(\w+://)(?:([^/?#]*|(?![^/?#]*:\d+[/?])[^/?#:\[]*:.*)@(?![^/?#]*@))?(.*)", re.DOTALL)
 
 
 class CameraUrl:
@@ -28,16 +36,22 @@ class CameraUrl:
 
     def __init__(self, url: str) -> None:
         """Raise `UsageError` if the URL is malformed."""
+        import requests
+
+        found = ACCOUNT.fullmatch(url)
         try:
-            parts = urllib3.util.parse_url(url)
+            parts = urllib3.util.parse_url(found[1] + found[3] if found else "")
         except urllib3.exceptions.LocationParseError:
             parts = urllib3.util.Url()
-        if not parts.host:
+        if found is None or not parts.host:
             raise UsageError("the URL of --camera is malformed: expected http://HOST:PORT/PATH")
-        self._url, self._host = parts._replace(auth=None).url, parts.host
-        account = None if parts.auth is None else unquote(parts.auth)
-        self._headers = urllib3.make_headers(basic_auth=account)
-        self._pool = pools(retries=False)(self._url)
+        self._url, self._host, self._account = parts.url, parts.host, found[2]
+        self._session = requests.Session()
+        self._session.trust_env = False  # it would send requests for the local network to a proxy, and read ~/.netrc
+        trusted = ssl.get_default_verify_paths()
+        self._session.verify = trusted.cafile or trusted.capath or True
+        #: The way of authentication that the camera has accepted last.
+        self._auth = self._ways("")[0]
 
     def pieces(self, seconds: float) -> Generator[bytes, None, None]:
         """Request the URL, and yield the answer's bytes as soon as they arrive.
@@ -45,27 +59,81 @@ class CameraUrl:
         Raises:
             ApiUnavailable: the camera refuses, the connection breaks, or nothing arrives for `seconds`.
         """
-        camera, timeout = f"the camera at {self._host}", urllib3.Timeout(connect=CONNECT_SECONDS, read=seconds)
+        import requests
+
+        camera = f"the camera at {self._host}"
         try:
-            reply = self._pool.request(
-                "GET", self._url, headers=self._headers, timeout=timeout, preload_content=False, redirect=False
-            )
-            try:
-                if reply.status != 200:
-                    remedy = REMEDIES.get(reply.status, "expected 200, with an image or an MJPEG stream")
-                    raise ApiUnavailable(f"{camera} returned status {reply.status}: {remedy}")
-                while piece := reply.read1(PIECE_BYTES, decode_content=True):
+            with self._follow(seconds) as reply:
+                if reply.status_code != requests.codes.ok:
+                    remedy = REMEDIES.get(reply.status_code, "expected 200, with an image or an MJPEG stream")
+                    raise ApiUnavailable(f"{camera} returned status {reply.status_code}: {remedy}")
+                while piece := reply.raw.read1(PIECE_BYTES, decode_content=True):
                     yield piece
-            finally:
-                reply.close()
-        except urllib3.exceptions.ReadTimeoutError as error:
+        except (requests.ReadTimeout, urllib3.exceptions.ReadTimeoutError) as error:
             raise ApiUnavailable(f"{camera} sent nothing for {seconds:g} seconds") from error
-        except urllib3.exceptions.ProtocolError as error:
-            raise ApiUnavailable(f"the connection to {camera} was interrupted") from error
+        except requests.exceptions.SSLError as error:
+            raise ApiUnavailable(
+                f"{camera} has no certificate for this address that this machine trusts: set SSL_CERT_FILE to a file with the "
+                "certificates of the camera and of the API, or use http:// in a network that you trust"
+            ) from error
         except urllib3.exceptions.HTTPError as error:
+            raise ApiUnavailable(f"the connection to {camera} was interrupted") from error
+        except (requests.RequestException, ValueError) as error:  # the second: a redirect to something that is no URL
             raise ApiUnavailable(
                 f"{camera} cannot be reached ({type(error).__name__}): check its address, and that it is switched on"
             ) from error
+
+    def _follow(self, seconds: float) -> "requests.Response":
+        """Return the answer after all redirects. Each step has its own proxy, and only the camera's host gets the password."""
+        url = self._url
+        for _ in range(MAX_REDIRECTS + 1):
+            is_own = (
+                urlsplit(url).hostname == urlsplit(self._url).hostname
+                and urlsplit(url).scheme >= urlsplit(self._url).scheme
+            )
+            reply = self._authenticate(url, seconds) if is_own else self._get(url, None, seconds)
+            if not reply.is_redirect:
+                return reply
+            reply.close()
+            url = urljoin(url, reply.headers["Location"])
+        raise ApiUnavailable(
+            f"the camera at {self._host} redirects more than {MAX_REDIRECTS} times: expected an image or a stream"
+        )
+
+    def _authenticate(self, url: str, seconds: float) -> "requests.Response":
+        """Request a URL in the way that was accepted last, and then in those that the camera asks for."""
+        reply = self._get(url, self._auth, seconds)
+        for auth in self._ways(reply.headers.get("WWW-Authenticate", "")):
+            if reply.status_code == UNAUTHORIZED and auth != self._auth:
+                reply.close()
+                reply = self._get(url, auth, seconds)
+                self._auth = self._auth if reply.status_code == UNAUTHORIZED else auth
+        return reply
+
+    def _ways(self, challenge: str) -> list[Any]:
+        """Return the ways to answer a challenge. A password is UTF-8, but some older cameras expect Latin-1."""
+        from requests.auth import HTTPBasicAuth, HTTPDigestAuth
+
+        if self._account is None:
+            return [None]
+        user, _, password = self._account.partition(":")
+        if "digest" in challenge.lower():
+            return [HTTPDigestAuth(unquote(user), unquote(password))]
+        ways = [HTTPBasicAuth(unquote_to_bytes(user), unquote_to_bytes(password))]
+        if "\x7f" < max(unquote(self._account), default="") <= "\xff":
+            ways.append(HTTPBasicAuth(unquote(user), unquote(password)))
+        return ways
+
+    def _get(self, url: str, auth: Any, seconds: float) -> "requests.Response":
+        proxy = proxy_for(url)
+        return self._session.get(
+            url,
+            auth=auth,
+            timeout=(CONNECT_SECONDS, seconds),
+            stream=True,
+            allow_redirects=False,
+            proxies={} if proxy is None else {"all": proxy},
+        )
 
 
 def next_piece(stream: io.BufferedIOBase) -> bytes | None:

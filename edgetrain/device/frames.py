@@ -17,12 +17,15 @@ from edgetrain.detection.structure import (
     STANDALONE,
     START_OF_FRAME,
     START_OF_SCAN,
+    STRAY_BYTES,
     damaged,
 )
 from edgetrain.errors import PictureInvalid
 
 #: After a JPEG's first marker comes one of a header: rubbish rarely has both.
 START: Final = re.compile(rb"\xff\xd8\xff[\xc0-\xcf\xdb\xdd\xe0-\xff]|" + re.escape(SIGNATURES[PNG]))
+#: The segments JFIF and EXIF, and a table of quantisation.
+HEADER: Final = re.compile(rb"\xff(?:\xe0..JFIF|\xe1..Exif|\xdb\0[\x43\x84])", re.DOTALL)
 START_BYTES: Final = len(SIGNATURES[PNG])
 #: The number of images in a file of the Multi-Picture Format, in both byte orders. Phones append previews and gain maps like this.
 PICTURES_IN_FILE: Final = re.compile(
@@ -52,6 +55,8 @@ class Frames:
         #: Where the image's next part is expected (0: none has begun), and where the next image may begin if it is not there.
         self._at, self._sure = 0, 1
         self._has_size = self._in_scan = False
+        #: The bytes that were skipped since the last segment, and whether a segment was one that only an image has.
+        self._strays, self._has_header = 0, False
         self._pictures = 1
 
     def read(self, piece: bytes, *, is_last: bool = False) -> Iterator[Frame]:
@@ -96,7 +101,7 @@ class Frames:
 
     def _give_up(self, error: PictureInvalid) -> Iterator[PictureInvalid]:
         """Yield the error, unless the bytes only began like an image."""
-        was_picture = self._has_size
+        was_picture = self._has_size or self._has_header
         self._drop(self._sure)
         if was_picture:
             yield error
@@ -117,17 +122,22 @@ class Frames:
                 return False
             marker = data[at + 1]
             if data[at] != 0xFF or not marker:
-                raise TornError
+                self._strays += 1
+                if self._strays > STRAY_BYTES:
+                    raise TornError
+                self._at += 1 + (data[at] == 0xFF)
+                continue
             if marker == 0xFF:  # padding
                 self._at += 1
                 continue
-            self._sure = at
+            self._sure, self._strays = at, 0
             if marker == END_OF_PICTURE and self._has_size:
                 self._at += 2
                 return True
             if marker in STANDALONE:
                 raise TornError
             end = at + 2 + int.from_bytes(data[at + 2 : at + 4])
+            self._has_header = self._has_header or HEADER.match(data, at) is not None
             if len(data) < max(end, at + 4):
                 return False
             if several := PICTURES_IN_FILE.match(data, at, end):

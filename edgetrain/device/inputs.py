@@ -1,13 +1,13 @@
 """What a source of a device's input is, and what it yields."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import Final, Literal, Self
 
-from edgetrain.detection.pictures import Rgb
-from edgetrain.device.lines import Instances
 from edgetrain.errors import InputInvalid
-from edgetrain.prediction.predictor import Predictor
+from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.predictor import Array, Predictor
+from edgetrain.tables.table import Table
 
 STANDARD_INPUT: Final = "-"
 #: Seconds between two looks at a folder without new files, and the longest that a source waits for input.
@@ -16,19 +16,42 @@ LOOK_SECONDS: Final = 1.0
 
 @dataclass(frozen=True)
 class Picture:
-    """An image's name for display, and its file's bytes.
+    """An image's name for display, and its file.
 
     One of a stream has its number (from 1) as `frame`. One of a live camera also has the `time` of its arrival, and is decoded.
     """
 
     name: str
-    body: bytes
+    image: Photograph
     frame: int | None = None
     time: float | None = None
-    rgb: Rgb | None = field(default=None, compare=False)
 
 
-Input = Picture | Instances | InputInvalid
+@dataclass(frozen=True)
+class Instances:
+    """Instances of a file, with the number of each one's line (from 1) or row (from 0)."""
+
+    file: str
+    unit: Literal["line", "row"]
+    numbers: tuple[int, ...]
+    inputs: Table | Array | list[bytes]
+
+    def part(self, begin: int, end: int) -> Self:
+        """Return some of them."""
+        inputs, rows = self.inputs, slice(begin, end)
+        return replace(
+            self, numbers=self.numbers[rows], inputs=inputs.rows(rows) if isinstance(inputs, Table) else inputs[rows]
+        )
+
+
+@dataclass(frozen=True)
+class Notice:
+    """A message about input that is left out on purpose, or that waits."""
+
+    text: str
+
+
+Input = Picture | Instances | Notice | InputInvalid
 
 
 class Source:

@@ -15,11 +15,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+import numpy as np
+
 from edgetrain import limits
 from edgetrain.datasets.splits import are_splits
 from edgetrain.detection.detections import DIGITS, Detection
 from edgetrain.detection.photographs import scale
-from edgetrain.detection.pictures import Rgb
+from edgetrain.detection.pictures import JPEG, OwnImage, Rgb, media_type, read_pixels
 from edgetrain.device.disk import UNFINISHED, Disk, write_file
 from edgetrain.device.kept_apart import mark
 from edgetrain.device.scenes import Scenes, sights_of
@@ -121,7 +123,7 @@ class Keeper:
         try:
             self._folder.mkdir(exist_ok=True)  # the owner may have moved all of it
             if detections is None:
-                self._store_in_class(scale(body), doubtful[0].label, labels)
+                self._store_in_class(body, doubtful[0].label, labels)
             else:
                 boxes = "".join(map(_line_of, dict.fromkeys([*detections, *doubtful]))).encode()
                 self._store_with_boxes(scale(body), boxes, labels)
@@ -149,12 +151,18 @@ class Keeper:
             self._obstacle = obstacle
             self._say(obstacle)
 
-    def _store_in_class(self, picture: bytes, label: int, labels: Sequence[str]) -> None:
+    def _store_in_class(self, body: bytes, label: int, labels: Sequence[str]) -> None:
         """Write an image into the folder of its class. The other classes get theirs, too, so that the owner can move it there."""
         folders = [self._folder / name for name in name_class_folders(labels)]
         for folder in folders:
             folder.mkdir(exist_ok=True)
-        self._store(folders[label] / _new_name(), picture, {})
+        image = folders[label] / _new_name()
+        if (
+            media_type(body) != JPEG and read_pixels(OwnImage(body)).dtype == np.float32
+        ):  # a JPEG would lose its lower bits
+            self._store(image.with_suffix(".png" if media_type(body) else ".tif"), body, {})
+        else:
+            self._store(image, scale(body), {})
 
     def _store_with_boxes(self, picture: bytes, boxes: bytes, labels: Sequence[str]) -> None:
         image = self._folder / _new_name()

@@ -1,26 +1,26 @@
-"""Read text while it is being written: lines of JSON, or CSV with a header. Each line is one instance."""
+"""Read text while it is being written: lines of JSON, or a table. Cells and rows are those that `edgetrain predict` finds."""
 
 import codecs
-import csv
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
-from itertools import groupby
-from typing import Final, Literal, Self
+from dataclasses import replace
+from typing import Final, Literal
 
 import numpy as np
 
 from edgetrain import limits
-from edgetrain.errors import InputInvalid
-from edgetrain.prediction.predictor import Array, Predictor
+from edgetrain.device.inputs import Input, Instances, Notice
+from edgetrain.device.records import Line, Records
+from edgetrain.errors import DataFileInvalid, InputInvalid
+from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_instances
 from edgetrain.prediction.refusals import not_taken
+from edgetrain.tables.reading import Reading
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.code_pages import decode_known
 from edgetrain.text.decoding import encoding_of
 from edgetrain.text.json_text import JsonInvalid, parse_json
 
-SEPARATORS: Final = ",;\t|"
 LINE_END: Final = re.compile(r"\r\n|\r|\n")
 #: What a byte that is not UTF-8 is decoded to.
 NOT_UTF8: Final = re.compile("[\udc80-\udcff]")
@@ -28,25 +28,8 @@ NOT_UTF8: Final = re.compile("[\udc80-\udcff]")
 MARK_BYTES: Final = 4
 
 
-@dataclass(frozen=True)
-class Instances:
-    """Instances of a file, with the number of each one's line (from 1) or row (from 0)."""
-
-    file: str
-    unit: Literal["line", "row"]
-    numbers: tuple[int, ...]
-    inputs: Table | Array | list[bytes]
-
-    def part(self, begin: int, end: int) -> Self:
-        """Return some of them."""
-        inputs, rows = self.inputs, slice(begin, end)
-        return replace(
-            self, numbers=self.numbers[rows], inputs=inputs.rows(rows) if isinstance(inputs, Table) else inputs[rows]
-        )
-
-
 def instance_of(
-    predictor: Predictor, instance: object, file: str, unit: Literal["line", "row"], number: int
+    predictor: Predictor, instance: object, reading: Reading, file: str, unit: Literal["line", "row"], number: int
 ) -> Instances | InputInvalid:
     """Read one instance of parsed JSON, or return what is wrong with it."""
     try:
@@ -54,47 +37,72 @@ def instance_of(
     except InputInvalid as error:
         return InputInvalid(str(error).replace(f"{file}, row ", f"{file}, {unit} ", 1))
     if isinstance(inputs, Table):
-        return Instances(file, unit, (number,), replace(inputs, unit=unit))
+        return Instances(file, unit, (number,), reading.applied_to(replace(inputs, unit=unit)))
     pictures = [one for one in inputs if isinstance(one, bytes)]
     return Instances(file, unit, (number,), inputs if isinstance(inputs, np.ndarray) else pictures)
 
 
 class Lines:
-    """One text, which arrives in pieces. Only its header and its unfinished last line are kept."""
+    """One text, which arrives in pieces. Only its header and its unfinished end are kept."""
 
-    def __init__(self, file: str, *, is_json: bool | None = None) -> None:
+    def __init__(self, file: str, reading: Reading, *, is_json: bool | None = None) -> None:
         """Without `is_json`, the first line shows the format."""
-        self._file, self._is_json = file, is_json
+        self._file, self._reading, self._is_json = file, reading, is_json
+        self._records = Records(file, reading)
         self._decoder: codecs.IncrementalDecoder | None = None
         self._beginning, self._rest, self._number, self._after_return = b"", "", 0, False
-        self._names: tuple[str, ...] = ()
-        self._separator = ","
+        #: Whether its first bytes show that it is Unicode.
+        self._is_marked = False
+        #: The last line, if it was answered before its line end.
+        self._early: str | None = None
 
-    def read(self, predictor: Predictor, piece: bytes, *, is_last: bool = False) -> Iterator[Instances | InputInvalid]:
+    @property
+    def waiting(self) -> int | None:
+        """Return the number of the first line that has arrived, but waits for its line end or for a closing quote."""
+        has_rest = self._rest.strip() and self._rest != self._early
+        return self._records.waiting or (self._number + 1 if has_rest else None)
+
+    def read(self, predictor: Predictor, piece: bytes, *, is_last: bool = False) -> Iterator[Input]:
         """Yield the instances in the lines that `piece` completes, and an error for each line that is not one."""
-        parsed = (self._parsed(predictor, number, line) for number, line in self._complete(piece, is_last=is_last))
-        for are_rows, run in groupby((one for one in parsed if one is not None), lambda one: isinstance(one, tuple)):
-            if are_rows:
-                yield self._table(predictor, [one for one in run if isinstance(one, tuple)])
+        lines = self._complete(piece, is_last=is_last)
+        if lines and self._early is not None:
+            if lines[0][1] == self._early:
+                del lines[0]
             else:
-                yield from (one for one in run if not isinstance(one, tuple))
+                yield Notice(f"{self._file}, line {lines[0][0]} has grown since it was answered, and is answered again")
+            self._early = None
+        yield from self._parse(predictor, lines, is_last=is_last)
+
+    def flush(self, predictor: Predictor) -> Iterator[Input]:
+        """Yield what waits, as if the text had ended. If its last line grows nevertheless, it is answered again."""
+        lines = [] if self._rest == self._early else [(self._number + 1, self._rest)]
+        self.count_rest_as_answered()
+        yield from self._parse(predictor, lines, is_last=True)
+
+    def count_rest_as_answered(self) -> None:
+        """Do not answer the unfinished last line when it gets its line end, unless it has grown."""
+        self._early = (
+            self._rest if self._rest.strip() and (self._is_json is not False or self._records.has_begun) else None
+        )
 
     def skip(self, predictor: Predictor, piece: bytes) -> None:
-        """Pass over lines that were answered before. Only those that show the format and the header are parsed."""
-        for number, line in self._complete(piece, is_last=False):
-            if not (self._is_json or self._names):
-                self._parsed(predictor, number, line)
+        """Pass over lines that were answered before. Only what shows the format and the rows' ends is parsed."""
+        lines = self._complete(piece, is_last=False)
+        if not self._is_json:
+            for _ in self._parse(predictor, lines, is_last=False):
+                continue
 
-    def _complete(self, piece: bytes, *, is_last: bool) -> Iterator[tuple[int, str]]:
+    def _complete(self, piece: bytes, *, is_last: bool) -> list[Line]:
         """Return the complete lines with their numbers."""
         if self._decoder is None:
             self._beginning += piece
             if len(self._beginning) < MARK_BYTES and not is_last:
-                return iter(())
+                return []
             encoding, mark = encoding_of(self._beginning)
             self._decoder = codecs.getincrementaldecoder(encoding)(
                 "surrogateescape" if encoding == "utf-8" else "replace"
             )
+            self._is_marked = bool(mark) or encoding != "utf-8"
             piece, self._beginning = self._beginning[mark:], b""
         decoded = self._decoder.decode(piece, is_last)
         text = decoded.removeprefix("\n") if self._after_return else decoded
@@ -104,71 +112,42 @@ class Lines:
             lines[0], self._rest = self._rest + lines[0], ""
         self._rest = (self._rest + rest)[: limits.PREDICTION_BYTES + 1]
         self._number += len(lines)
-        return enumerate(lines, self._number - len(lines) + 1)
+        return [*enumerate(lines, self._number - len(lines) + 1)]
 
-    def _parsed(
-        self, predictor: Predictor, number: int, line: str
-    ) -> Instances | InputInvalid | tuple[int, list[str]] | None:
-        """Return a line's instance, its error, or its number and cells. None: it is blank, a comment or the header."""
-        where = f"{self._file}, line {number}"
-        if len(line) > limits.PREDICTION_BYTES:
-            return InputInvalid(f"{where} is too long: expected at most {limits.PREDICTION_BYTES:,} characters")
-        if not line.strip():
-            return None
-        if NOT_UTF8.search(line):  # as spreadsheets on Windows save it
-            line = line.encode(errors="surrogateescape").decode("windows-1252", "replace")
-        if self._is_json is None:
-            self._is_json = predictor.form is None or line.lstrip().startswith(("{", "["))
+    def _parse(self, predictor: Predictor, lines: list[Line], *, is_last: bool) -> Iterator[Input]:
+        for number, line in lines:
+            if len(line) > limits.PREDICTION_BYTES:
+                yield InputInvalid(
+                    f"{self._file}, line {number} is too long: expected at most {limits.PREDICTION_BYTES:,} characters"
+                )
+        lines = [(number, line) for number, line in lines if len(line) <= limits.PREDICTION_BYTES]
         try:
-            if self._is_json:
-                return instance_of(predictor, parse_json(line), self._file, "line", number)
-            return self._cells(predictor, number, line, where)
+            lines = self._in_code_page(predictor, lines)
+        except DataFileInvalid as error:
+            yield InputInvalid(f"{error}; lines {lines[0][0]} to {lines[-1][0]} are not answered")
+            return
+        first = next((line for _, line in lines if line.strip()), None)
+        if self._is_json is None and first is not None:
+            self._is_json = predictor.form is None or first.lstrip().startswith(("{", "["))
+        if self._is_json:
+            yield from (self._instance(predictor, number, line) for number, line in lines if line.strip())
+        elif predictor.form is not None:
+            yield from self._records.read(predictor.form, lines, is_last=is_last)
+        elif first is not None:
+            yield InputInvalid(f"{self._file}: {not_taken(predictor.interface, 'a table')}")
+
+    def _in_code_page(self, predictor: Predictor, lines: list[Line]) -> list[Line]:
+        """Decode lines again if they are not UTF-8, or if the user names their encoding."""
+        text = "\n".join(line for _, line in lines)
+        if not lines or self._is_marked or not (self._reading.encoding or NOT_UTF8.search(text)):
+            return lines
+        reading = self._reading if predictor.form is None else predictor.form.reading(self._reading)
+        body = text.encode(errors="surrogateescape")
+        decoded, _ = decode_known(body, self._file, reading.encoding, (*reading.names, *reading.words))
+        return [(number, line) for (number, _), line in zip(lines, decoded.split("\n"), strict=False)]
+
+    def _instance(self, predictor: Predictor, number: int, line: str) -> Instances | InputInvalid:
+        try:
+            return instance_of(predictor, parse_json(line), self._reading, self._file, "line", number)
         except JsonInvalid as error:
-            return InputInvalid(f"{where} is not JSON: {error}")
-        except csv.Error as error:
-            return InputInvalid(f"{where} cannot be read: {error} (is a quote open?)")
-
-    def _cells(
-        self, predictor: Predictor, number: int, line: str, where: str
-    ) -> InputInvalid | tuple[int, list[str]] | None:
-        if predictor.form is None:
-            return InputInvalid(f"{where}: {not_taken(predictor.interface, 'a table')}")
-        if not self._names:
-            return self._read_header(predictor, line, where)
-        cells = next(csv.reader([line], delimiter=self._separator, skipinitialspace=True, strict=True))
-        if self._names[1:] and not any(cells):  # an empty row of a spreadsheet
-            return None
-        if len(cells) != len(self._names):
-            is_comment = line.startswith("#")
-            return None if is_comment else InputInvalid(f"{where} has {len(cells)} cells: expected {len(self._names)}")
-        return None if tuple(map(str.strip, cells)) == self._names else (number, cells)
-
-    def _read_header(self, predictor: Predictor, line: str, where: str) -> InputInvalid | None:
-        """Take a line as the header if it names one of the task's columns."""
-        names = [column.name for column in predictor.interface.columns]
-        wanted = {*map(plain, names)}
-        split = {mark: next(csv.reader([line], delimiter=mark, skipinitialspace=True)) for mark in SEPARATORS}
-        known = {mark: len(wanted & {*map(plain, cells)}) for mark, cells in split.items()}
-        best = max(known, key=known.__getitem__)
-        if known[best]:
-            self._separator, self._names = best, tuple(map(str.strip, split[best]))
-        elif not line.startswith(("#", "sep=")):
-            return InputInvalid(f"{where} is not a header: expected the columns {listed(names)}")
-        return None
-
-    def _table(self, predictor: Predictor, rows: list[tuple[int, list[str]]]) -> Instances:
-        numbers, cells = zip(*rows, strict=True)
-        columns = [np.array(column, np.dtypes.StringDType()) for column in zip(*cells, strict=True)]
-        missing = {text.strip().lower() for text in predictor.interface.missing}
-        table = Table(
-            self._file,
-            self._file,
-            self._names,
-            columns,
-            np.array(numbers),
-            "line",
-            True,
-            self._separator == ",",
-            missing,
-        )
-        return Instances(self._file, "line", numbers, table)
+            return InputInvalid(f"{self._file}, line {number} is not JSON: {error}")

@@ -13,8 +13,7 @@ from typing import Any, Final
 
 from edgetrain import limits
 from edgetrain.device.device import Device, Seen
-from edgetrain.device.inputs import LOOK_SECONDS, Input, Picture, Source
-from edgetrain.device.lines import Instances
+from edgetrain.device.inputs import LOOK_SECONDS, Input, Instances, Notice, Picture, Source
 from edgetrain.errors import (
     ApiRefused,
     ApiUnavailable,
@@ -173,10 +172,12 @@ class Runner:
     def _answer(self, part: Input) -> None:
         if isinstance(part, InputInvalid):
             self._refuse(str(part))
+        elif isinstance(part, Notice):
+            self._say(part.text)
         elif isinstance(part, Picture):
             frame = {} if part.frame is None else {"frame": part.frame}
             try:
-                self._tell_all(self._device.look(part.body, part.rgb), [{"picture": part.name, **frame}], part.time)
+                self._tell_all(self._device.look(part.image), [{"picture": part.name, **frame}], part.time)
             except (PictureInvalid, InputInvalid, ModelDiverged) as error:
                 self._refuse(f"{part.name}{f', frame {part.frame}' if frame else ''}: {error}")
         else:

@@ -32,6 +32,13 @@ NOISE: Final = 8.0
 Sights = npt.NDArray[Any]
 
 
+def as_rgb(example: npt.NDArray[Any]) -> Rgb:
+    """Return a model's example of an image as pixels. Those of one with more than 8 bits are stretched, since they may be almost black."""
+    if example.dtype == np.float32:
+        example = (example - example.min()) * (255 / (float(np.ptp(example)) or 1))
+    return np.broadcast_to(example.astype(np.uint8, copy=False), (*example.shape[:2], 3))
+
+
 def sights_of(rgb: Rgb, detections: Sequence[Detection]) -> Sights:
     """Return the sights of detections in an upright image."""
     image, sights = Image.fromarray(rgb), np.zeros(len(detections), SIGHT)

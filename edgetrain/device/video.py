@@ -46,4 +46,4 @@ def not_mjpeg(what: str, source: str, *, before: str = "", then: str = "--camera
 
 def without_password(address: str) -> str:
     """Return an address for a message, which may end up in a log."""
-    return re.sub(r"(?<=://)[^/]*@", "USER:PASSWORD@", address)
+    return re.sub(r"(?<=://)(?:[^/:@]*:.*|[^/]*)@", "USER:PASSWORD@", address)

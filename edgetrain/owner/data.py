@@ -13,7 +13,7 @@ from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut
 from edgetrain.errors import DataFileInvalid, DataInvalid
 from edgetrain.runtime.own_data import Reader
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
-from edgetrain.tables.reading import Reading
+from edgetrain.tables.reading import DECIMAL_MARKS, Reading
 from edgetrain.tables.sheets import ENDINGS, PARQUET
 from edgetrain.text.option_words import Words, as_flag
 
@@ -61,6 +61,8 @@ def folder_of(path: Path, options: SiteData, client: str) -> Folder:
         header=options.header,
         totals=options.totals,
         missing=options.missing,
+        day_first=options.day_first,
+        decimal=DECIMAL_MARKS.get(options.decimal_mark),
         rename_columns=options.rename_columns or {},
         rename_values=options.rename_values or {},
     )
@@ -75,7 +77,6 @@ def folder_of(path: Path, options: SiteData, client: str) -> Folder:
                 reading,
                 options.label_column,
                 ignored=options.ignore_column,
-                day_first=options.day_first,
                 person_column=options.person_column,
             ),
         ),

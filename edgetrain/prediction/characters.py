@@ -23,8 +23,8 @@ def draw_character(rgb: npt.NDArray[np.uint8], shape: Sequence[int], background:
     Raises:
         PictureInvalid: the image has no strokes.
     """
-    grey = rgb.astype(np.float64).sum(2) / 3
-    contrast = np.abs(grey - np.sort(grey, axis=None)[grey.size // 2])
+    grey = rgb.sum(2, dtype=np.float64) / 3
+    contrast = np.abs(grey - np.partition(grey, grey.size // 2, axis=None)[grey.size // 2])
     if contrast.max() < MIN_CONTRAST:
         raise PictureInvalid("it is blank: expected one character on plain paper")
     strokes = contrast >= INK_SHARE * contrast.max()

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from edgetrain import keys, limits
 from edgetrain.contracts import TABLE_COLUMNS, X_RANGE, DetectorSpec, TaskSpec
+from edgetrain.contracts.columns import column_entries
 from edgetrain.contracts.predictions import FROM_ARRAYS, InputColumn, ModelInterface, Takes
 from edgetrain.errors import DataInvalid
 from edgetrain.prediction.versions import attached_onnx
@@ -28,7 +29,7 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
     if spec.kind == "detection":
         return _of_detector(spec, spec.x.shape)
     table = spec.preprocessing.get(TABLE_COLUMNS)
-    entries = [] if table is None else table["columns"]
+    entries = [] if table is None else column_entries(table)
     takes: Takes = "rows" if entries else "pictures" if _takes_pictures(spec) else "arrays"
     labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
     return ModelInterface(
@@ -120,7 +121,10 @@ def _column(entry: Mapping[str, Any]) -> InputColumn:
         takes_gaps=kind != "number" or entry.get("mean") is not None,
         values=entry.get("values"),
         unit=entry.get("unit"),
-        day_first=entry.get("day_first", False) if kind == "date" else None,
+        day_first=entry.get("day_first"),
+        zone=entry.get("zone"),
+        decimal=entry.get("decimal"),
+        thousands=entry.get("thousands"),
     )
 
 

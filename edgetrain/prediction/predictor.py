@@ -15,7 +15,7 @@ from edgetrain.contracts import TABLE_COLUMNS, Contract, TaskSpec
 from edgetrain.contracts.predictions import ModelInterface, OnnxSpec
 from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, ProgramInvalid
 from edgetrain.prediction.answers import Answers, best_scores, probabilities, with_both_classes
-from edgetrain.prediction.characters import draw_character
+from edgetrain.prediction.images import Photograph, image_example
 from edgetrain.prediction.interfaces import interface_of
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.prediction.refusals import as_input_invalid, in_request, not_taken
@@ -24,13 +24,13 @@ from edgetrain.runtime.examples import checked_inputs
 from edgetrain.runtime.frozen_model import LOGITS, FrozenModel
 from edgetrain.tables.examples import Form, note_unused
 from edgetrain.tables.table import Table
-from edgetrain.text.option_words import Words, as_flag, worded
+from edgetrain.text.option_words import Words, worded
 from edgetrain.text.remarks import Remarks
 
 Array = npt.NDArray[Any]
 Spec = TypeVar("Spec", bound=Contract)
-#: A file's bytes from anybody, a trusted file, or uint8 [height, width, 3].
-PictureLike = bytes | Path | Array
+#: A file's bytes from anybody, a trusted file or its bytes, or uint8 [height, width, 3].
+PictureLike = bytes | Path | Photograph | Array
 Inputs = Table | Array | Sequence[PictureLike]
 #: Numbers above this are more likely the cause of an answer that is not finite than the model is.
 HUGE: Final = 1e15
@@ -82,11 +82,11 @@ class Predictor:
         *,
         min_score: float | None = None,
         max_detections: int | None = None,
-        has_options: bool = False,
+        words: Words = in_request,
     ) -> Answers:
         """Return the answers for a table's rows, an array of examples, or images. `min_score` and `max_detections` are a detector's.
 
-        With `has_options`, messages may advise the options of `edgetrain predict`.
+        `words` are those for a reader's options in messages.
 
         Raises:
             InputInvalid: the model does not take such input, or an instance is invalid.
@@ -95,7 +95,7 @@ class Predictor:
         """
         if self.detector is None and (min_score, max_detections) != (None, None):
             raise InputInvalid(f"min_score and max_detections are for detectors, and {self.interface.task} is not one")
-        examples = encoded(self.interface, self.form, inputs, as_flag if has_options else in_request)
+        examples = encoded(self.interface, self.form, inputs, words)
         if self.detector is None:
             return replace(self._answers(examples), notes=examples.notes, lines=examples.lines)
         found = tuple(
@@ -148,18 +148,11 @@ class Examples:
         return len(self._pictures)
 
     def __getitem__(self, row: int) -> Array:
-        # These import Pillow, which functions that only measure lack.
-        from edgetrain.detection.examples import example_of, rgb_of
-        from edgetrain.detection.pictures import resize
-
-        picture, shape = self._pictures[row], self._interface.shape
+        picture = self._pictures[row]
         with as_input_invalid(_name(picture, row)):
-            if self._interface.ink is not None:
-                rgb = picture if isinstance(picture, np.ndarray) else rgb_of(picture)
-                return draw_character(rgb, shape, *self._interface.ink).astype(np.float32)
-            if self._interface.kind != "detection":
-                return example_of(picture, shape)[0]
-            return resize(picture if isinstance(picture, np.ndarray) else rgb_of(picture), shape[0], shape[1])
+            if isinstance(picture, Photograph):
+                return picture.example(self._interface)
+            return image_example(self._interface, picture)
 
 
 @dataclass(frozen=True)
@@ -208,7 +201,7 @@ def _of_table(interface: ModelInterface, form: Form | None, table: Table, words:
         raise not_taken(interface, "a table")
     table = replace(table, notes=[*table.notes])
     with as_input_invalid(), worded(words):
-        x = form.columns.encode(table)
+        x = form.columns.encode(table, alone=True)
         note_unused(table, [*map(table.find, (*form.columns.names, *form.learned))])
     remarks = Remarks()
     for remark, what in table.notes:

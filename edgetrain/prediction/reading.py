@@ -12,18 +12,16 @@ from typing import Any, Final
 
 import numpy as np
 
-from edgetrain import limits
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import InputInvalid
+from edgetrain.prediction import bounds
 from edgetrain.prediction.predictor import Array, Inputs, Predictor
 from edgetrain.prediction.refusals import (
     OTHER_TYPE,
-    TOO_LARGE,
     as_input_invalid,
     expected,
     in_request,
     not_taken,
-    taken_in_words,
 )
 from edgetrain.runtime.examples import expected_number, first_outside
 from edgetrain.tables.examples import Form
@@ -43,47 +41,55 @@ PICTURES: Final = ("image/jpeg", "image/png", "application/x-image")
 ARRAY_ENDINGS: Final = (".npy", ".npz")
 JSON_ENDINGS: Final = (".json", ".jsonl", ".ndjson")
 INSTANCES: Final = "instances"
-#: Lines of a CSV file that may not be rows: its header, remarks, blank lines.
-OTHER_LINES: Final = 100
 #: Unknown columns that a note names.
 NOTED: Final = 20
 
 
-def read_body(predictor: Predictor, body: bytes, media_type: str) -> Inputs:
-    """Return the input in a request, within the limits of one. `media_type` may have a `charset`."""
+def read_body(
+    predictor: Predictor, body: bytes, media_type: str, reading: Reading | None = None, separator: str | None = None
+) -> Inputs:
+    """Return the input in a request, within the limits of one. `media_type` may have a `charset`.
+
+    `reading` has the caller's word on numbers and dates, and `separator` is that of the file whose cells are in a body of JSON.
+    """
     header, interface = Message(), predictor.interface
     header["Content-Type"] = media_type or "none/none"
-    kind, most = header.get_content_type(), interface.most_instances
-    if len(body) > limits.PREDICTION_BYTES:
-        raise InputInvalid(
-            f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}", code=TOO_LARGE
-        )
+    kind, charset = header.get_content_type(), header.get_content_charset()
+    bounds.check_bytes(body)
+    if kind == CSV:
+        bounds.check_lines(interface, body)
+        with worded(in_request):
+            table = _table_for(
+                interface, predictor.form, Path("the body"), replace(reading or Reading(), encoding=charset), body
+            )
+        bounds.check_count(interface, len(table), "rows")
+        return table
+    inputs: Inputs
     if kind in PICTURES:
-        return [body]
-    if kind == NPY:
-        array = examples_in(interface, _array(io.BytesIO(body), "the body"))
-        _check_count(len(array), most, "arrays")
-        return array
-    if kind == JSON:
+        inputs = [body]
+    elif kind == NPY:
+        bounds.check_array(body)
+        inputs = examples_in(interface, _array(io.BytesIO(body), "the body"))
+        bounds.check_count(interface, len(inputs), "arrays")
+    elif kind == JSON:
         with as_input_invalid():
-            document = _parsed(decode(body, "the body", header.get_content_charset()), "the body")
-        instances = _instances_in(document, "the body")
-        are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
-        _check_count(len(instances), most, "arrays" if are_arrays else taken_in_words(interface))
-        return read_instances(predictor, instances)
-    if kind != CSV:
+            text = decode(body, "the body", charset)
+        bounds.check_nesting(text)
+        instances = _instances_in(_parsed(text, "the body"), "the body")
+        bounds.check_instances(interface, instances)
+        inputs = read_instances(predictor, instances)
+    else:
         raise InputInvalid(
             f"the content type is {shortened(media_type) or 'missing'}: expected {JSON}, {CSV}, {PICTURES[0]} or {PICTURES[1]}",
             code=OTHER_TYPE,
         )
-    if (lines := max(body.count(b"\n"), body.count(b"\r"))) > 2 * most + OTHER_LINES:
-        _check_count(lines, most, "lines")
-    with worded(in_request):
-        table = _table_for(
-            interface, predictor.form, Path("the body"), Reading(encoding=header.get_content_charset()), body
-        )
-    _check_count(len(table), most, "rows")
-    return table
+    if isinstance(inputs, Table):
+        return (reading or Reading()).applied_to(replace(inputs, separator=separator or ","))
+    if reading not in (None, Reading()) or separator is not None:
+        raise InputInvalid("date_order, decimal_mark and separator are for the rows of a table: leave them out")
+    if isinstance(inputs, list):
+        bounds.check_pixels(inputs)
+    return inputs
 
 
 def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0) -> Inputs:
@@ -120,7 +126,8 @@ def file_of(interface: ModelInterface, form: Form | None, path: Path, reading: R
         if ending in ARRAY_ENDINGS:
             return examples_in(interface, _array(path, str(path)))
         if ending in JSON_ENDINGS:
-            return instances_of(interface, instances_in_file(path), where=str(path))
+            inputs = instances_of(interface, instances_in_file(path), where=str(path))
+            return reading.applied_to(inputs) if reading is not None and isinstance(inputs, Table) else inputs
         if is_picture_file(path):
             return [path]
         return _table_for(interface, form, path, reading or Reading())
@@ -139,13 +146,6 @@ def examples_in(interface: ModelInterface, array: Array) -> Array:
     """Return an array as [examples, ...]: it may be a single example."""
     is_single = array.size == math.prod(interface.shape) and (array.ndim == 0 or len(array) != 1)
     return array[None] if is_single or not array.ndim else array
-
-
-def _check_count(count: int, most: int, what: str) -> None:
-    if count > most:
-        raise InputInvalid(
-            f"the body has {count:,} {what}: expected at most {most:,}; send them in several requests", code=TOO_LARGE
-        )
 
 
 def _parsed(text: str, where: str) -> Any:
@@ -196,7 +196,8 @@ def _table_for(
             interface, "a table" if body is not None else f"{path.name}, which is neither an array nor an image"
         )
     with as_input_invalid():
-        return form.unlabelled(read_table(path, form.reading(reading), body))
+        max_columns = None if body is None else bounds.max_columns(interface)
+        return form.unlabelled(read_table(path, form.request(reading), body, max_columns=max_columns))
 
 
 def _rows(interface: ModelInterface, instances: Sequence[Any], rows: Sequence[str], where: str, first: int) -> Table:
@@ -238,6 +239,8 @@ def _keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[
 def _cell(value: Any, row: str, name: str) -> Any:
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
+    if isinstance(value, np.generic):
+        value = (value.astype("datetime64[us]") if isinstance(value, np.datetime64) else value).item()
     return str(value) if isinstance(value, int) and abs(value) > np.iinfo(np.int64).max else value
 
 
@@ -255,6 +258,8 @@ def _numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
     """Return a nested or flat list as an example."""
     shape = interface.shape
     wanted = expected(interface.model_copy(update={"takes": "arrays"}) if isinstance(instance, list) else interface)
+    if _has_text(instance):  # NumPy would give every number the length of the longest text
+        raise InputInvalid(f"{row} has something that is not a number: expected {wanted}")
     try:
         array = np.asarray(instance)
     except ValueError as error:
@@ -271,3 +276,14 @@ def _numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
             f"{row}: number {wrong[1]} is {array.flat[wrong[1]]:g}: expected {expected_number(interface.x_range)}"
         )
     return example
+
+
+def _has_text(instance: Any) -> bool:
+    """Return whether there is a text at any depth of nested lists."""
+    level = [instance]
+    while level:
+        kinds = {*map(type, level)}
+        if str in kinds:
+            return True
+        level = [item for one in level if isinstance(one, list) for item in one] if list in kinds else []
+    return False

@@ -7,11 +7,15 @@ from typing import Final
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
 from edgetrain.prediction.interfaces import is_like_picture
+from edgetrain.tables.sheets import TooWide
 from edgetrain.text.classes import listed
 from edgetrain.text.option_words import as_flag
 
 TOO_LARGE: Final = "input_too_large"
 OTHER_TYPE: Final = "input_type"
+#: The reader's options that a request has in its query, and what it has in place of others.
+QUERIED: Final = ("date_order", "decimal_mark")
+IN_REQUEST: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
 PICTURE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
 
 
@@ -22,6 +26,8 @@ def as_input_invalid(picture: str = "the image") -> Iterator[None]:
         yield
     except InputInvalid:
         raise
+    except TooWide as error:
+        raise InputInvalid(str(error), code=TOO_LARGE) from error
     except DataFileInvalid as error:
         raise InputInvalid(str(error)) from error
     except PictureInvalid as error:
@@ -29,8 +35,15 @@ def as_input_invalid(picture: str = "the image") -> Iterator[None]:
 
 
 def in_request(name: str, value: str) -> str:
-    """Return the words for a reader's option where there are no options: in a request, or on a device."""
-    return "null in place of a cell" if name == "missing" else f"`edgetrain predict {as_flag(name, value)}`"
+    """Return the words for a reader's option in a request."""
+    if name in QUERIED:
+        return f"the query {name}={value}"
+    return IN_REQUEST.get(name) or f"`edgetrain predict {as_flag(name, value)}`"
+
+
+def in_memory(name: str, value: str) -> str:
+    """Return the words for a reader's option for rows in Python, whose types leave no doubt that an option would have to settle."""
+    return "" if name in QUERIED else "None in place of a cell" if name == "missing" else as_flag(name, value)
 
 
 def taken_in_words(interface: ModelInterface) -> str:

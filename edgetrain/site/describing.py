@@ -30,12 +30,13 @@ from edgetrain.owner.data import as_setting, tables_of
 from edgetrain.site import identifiers
 from edgetrain.site.groups import Groups, Numbers, groups_of_numbers, groups_of_words
 from edgetrain.tables.cells import distinct, is_number, text_of
-from edgetrain.tables.columns import Category, Date, Number, seconds_in, without_unit
+from edgetrain.tables.columns import Category, Date, Number, without_unit
 from edgetrain.tables.dates import DAY, START, YEAR, day_orders
 from edgetrain.tables.labels import USUAL
 from edgetrain.tables.persons import person_keys
 from edgetrain.tables.survey import SPANS, ColumnSurvey, date_parts
 from edgetrain.tables.table import Table, words_of
+from edgetrain.tables.values import DateRule, read_seconds
 from edgetrain.text.classes import plain
 from edgetrain.text.remarks import Remarks
 
@@ -164,7 +165,7 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
     """Describe a column. Of one that may identify people, only its name and its gaps are told, unless the owner lists it."""
     table, place = cells[0]
     is_listed = place in map(table.find, options.describe_anyway)
-    survey = ColumnSurvey(name, day_first=options.day_first)
+    survey = ColumnSurvey(name)
     for table, place in cells:
         survey.add(table, place)
     if survey.values < min_group:
@@ -182,12 +183,16 @@ def _column(name: str, cells: Cells, options: SiteData, min_group: int) -> Descr
         why = None if is_listed else identifiers.by_numbers(values, min_group)
         return other._replace(withheld=why) if why else _numbers(found, values, survey.gaps, min_group)
     if isinstance(found, Date):
-        seconds = np.concatenate([seconds_in(table, place, day_first=found.day_first) for table, place in cells])
+        seconds = np.concatenate(
+            [read_seconds(table, place, DateRule(found.day_first, found.zone)) for table, place in cells]
+        )
         has_order = any(day_orders(distinct(table.columns[place])[0]) for table, place in cells)
         seconds = seconds[~np.isnan(seconds)]
         groups = groups_of_numbers(START.year + seconds / YEAR, survey.gaps, min_group)
         parts = _parts_of_dates(seconds, groups, min_group) or (tuple(SPANS) if is_listed else ())
-        column = SiteColumn(name=name, kind="dates", parts=parts, day_first=found.day_first if has_order else None)
+        column = SiteColumn(
+            name=name, kind="dates", parts=parts, day_first=found.day_first if has_order else None, zone=found.zone
+        )
         return Described(column, groups) if parts else other
     if not isinstance(found, Category):
         return other
@@ -213,7 +218,12 @@ def _numbers(found: Number, values: Numbers, gaps: int, min_group: int) -> Descr
             f"{found.name} has a number of {LARGEST:.0e} or more: expected smaller ones, or missing with it if it stands for a gap"
         )
     if len(groups.different) > MOST_WHOLE or (groups.different % 1).any():
-        return Described(SiteColumn(name=found.name, kind="numbers", unit=found.unit), groups)
+        return Described(
+            SiteColumn(
+                name=found.name, kind="numbers", unit=found.unit, decimal=found.decimal, thousands=found.thousands
+            ),
+            groups,
+        )
     words = {
         text_of(float(code)): int(groups.sizes[groups.means == code].sum())
         for code in groups.different

@@ -7,7 +7,7 @@ import tomllib
 from datetime import UTC, datetime
 from difflib import get_close_matches
 from pathlib import Path
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, TypeVar, cast, get_args
 
 from pydantic import ValidationError
 
@@ -18,6 +18,7 @@ from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.keys import ID_PATTERN
 from edgetrain.site.plain_words import budget_words, keeper_words
 from edgetrain.support.x25519 import flaw_of
+from edgetrain.tables.cells import THOUSANDS
 from edgetrain.text.decoding import decode
 from edgetrain.text.json_files import read_json
 
@@ -66,11 +67,13 @@ def read_policy(file: Path) -> SitePolicy:
         raise SiteInvalid(
             f'{file} is not TOML: {error}{line}: expected lines such as name = "north", with plain spaces and straight quotes'
         ) from error
+    _check_numbers(SitePolicy, tomllib.loads(text, parse_float=str), f"{file}: ")
     return policy_of(settings, str(file))
 
 
 def policy_of(settings: Any, where: str) -> SitePolicy:
     """Return the policy with these settings. Raises `SiteInvalid`, whose message begins with `where`."""
+    _check_numbers(SitePolicy, settings, f"{where}: ")
     policy = _validated(SitePolicy, settings, where)
     for name, key in policy.peers.items():
         if (flaw := flaw_of(key)) is not None:
@@ -180,6 +183,24 @@ def _set(**settings: object) -> list[str]:
     return [
         f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in settings.items() if value is not None
     ]
+
+
+def _check_numbers(kind: type[Contract], settings: Any, prefix: str) -> None:
+    """Refuse settings that would pass as 1 or 0: `true` for a number, and `1.000` for a count. `prefix` begins the message."""
+    for name, value in settings.items() if isinstance(settings, dict) else ():
+        annotation = kind.model_fields[name].annotation if name in kind.model_fields else None
+        types = {annotation, *get_args(annotation)}
+        if isinstance(value, bool) and types & {int, float}:
+            raise SiteInvalid(f"{prefix}{name} is {str(value).lower()}: expected a number")
+        if isinstance(value, str) and int in types and THOUSANDS.fullmatch(value.strip()):
+            raise SiteInvalid(
+                f"{prefix}{name} is {value}: expected a whole number without a point or a comma, such as 1000"
+            )
+        if name == "tasks" and isinstance(value, dict):
+            for task, own in value.items():
+                _check_numbers(TaskPolicy, own, f"{prefix}tasks.{task}.")
+        elif name == "read":
+            _check_numbers(SiteData, value, f"{prefix}read.")
 
 
 def _validated(kind: type[Document], settings: Any, where: str) -> Document:

@@ -4,6 +4,7 @@ import math
 import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
+from datetime import datetime
 from itertools import count
 from typing import Any, Final
 
@@ -16,7 +17,7 @@ from edgetrain.text.values import BOOLEANS
 
 Array = npt.NDArray[Any]
 #: Cells without a value, in the notation of programs and spreadsheets, in lower case.
-GAP: Final = re.compile(r"|[?.-]|--|nan|nat|n/?a|n\.a\.|<na>|null|\\n|#(n/a|nv|[a-zäöü]+(/0)?[!?])")
+GAP: Final = re.compile(r"|[?.-]|--|[-+]?nan|nat|n/?a|n\.a\.|<na>|null|\\n|#(n/a|nv|[a-zäöü]+(/0)?[!?])")
 #: Further ones in a column of numbers. Among words, they are words.
 NO_NUMBER: Final = ("none", "nil")
 #: Characters that no number has.
@@ -62,6 +63,11 @@ def is_gap(cell: Cell, missing: Collection[str] = ()) -> bool:
     return text in missing or GAP.fullmatch(text) is not None
 
 
+def gap_numbers(missing: Collection[str]) -> list[float]:
+    """Return the numbers among the texts that stand for a gap."""
+    return [value for text in missing if (value := number_in(text, ".")) is not None]
+
+
 def is_number(cell: Cell) -> bool:
     """Return whether a cell is a number with either decimal mark."""
     return number_in(cell, ".") is not None or number_in(cell, ",") is not None
@@ -71,6 +77,8 @@ def distinct(cells: Array) -> tuple[list[Cell], npt.NDArray[np.intp]]:
     """Return the different cells in the order of their first occurrence, and each cell's position among them."""
     every = cells.tolist()
     places = dict(zip(dict.fromkeys(every), count(), strict=False))
+    if cells.dtype == object and any(isinstance(cell, datetime) and cell.tzinfo for cell in places):
+        return every, np.arange(len(every))  # one moment in two zones is equal, but has two times of day
     return [*places], np.fromiter(map(places.__getitem__, every), np.intp, len(every))
 
 
@@ -91,17 +99,15 @@ def plain_numbers(cells: Array, missing: Collection[str]) -> Numbers | None:
         values = (np.where(cells == "", "nan", cells) if cells.dtype.kind == "T" else cells).astype(np.float64)
     except (TypeError, ValueError):
         return None
-    gaps = np.isnan(values) | np.isin(
-        values, [value for text in missing if (value := number_in(text, ".")) is not None]
-    )
-    return Numbers(np.where(gaps | np.isinf(values), np.nan, values), gaps)
+    gaps = np.isnan(values) | np.isin(values, gap_numbers(missing))
+    return None if np.isinf(values).any() else Numbers(np.where(gaps, np.nan, values), gaps)
 
 
 def numbers_of(cells: Array, mark: Mark, missing: Collection[str]) -> Numbers:
     """Return a column's numbers, read with this decimal mark."""
     different, codes = distinct(cells)
-    values = np.array([_number(cell, mark) for cell in different], np.float64)
-    gaps = np.isin(values, [value for text in missing if (value := number_in(text, ".")) is not None])
+    values = np.array([number_with_mark(cell, mark) for cell in different], np.float64)
+    gaps = np.isin(values, gap_numbers(missing))
     others = np.flatnonzero(np.isnan(values))
     gaps[others] = [is_gap(different[at], missing) for at in others]
     words = [at for at in others if not gaps[at]]
@@ -110,7 +116,9 @@ def numbers_of(cells: Array, mark: Mark, missing: Collection[str]) -> Numbers:
     return Numbers(np.where(gaps, np.nan, values)[codes], gaps[codes])
 
 
-def _number(cell: Cell, mark: Mark) -> float | None:
+def number_with_mark(cell: Cell, mark: Mark) -> float | None:
+    """Return a cell's finite number with this decimal mark, or None."""
+    cell = text_of(cell) if isinstance(cell, bytes) else cell
     if isinstance(cell, str) and TEXT.search(cell) and cell.strip().lower() not in BOOLEANS:
         return None
     if isinstance(cell, str) and (mark == "." or "." not in cell):

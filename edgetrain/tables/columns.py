@@ -3,18 +3,18 @@
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import MISSING, dataclass, fields, replace
-from typing import Any, Final, Self
+from typing import Any, Final, Literal, Self
 
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain.contracts.columns import column_entries, columns_document
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array, distinct
-from edgetrain.tables.dates import DAY, YEAR, seconds_of
-from edgetrain.tables.table import Table, words_of
-from edgetrain.text.answers import same_answers
-from edgetrain.text.classes import listed, plain
-from edgetrain.text.option_words import option
+from edgetrain.tables.cells import Array, distinct, proofs
+from edgetrain.tables.dates import DAY, LOCAL, YEAR, parse_zone
+from edgetrain.tables.marks import MarkRule
+from edgetrain.tables.table import Table
+from edgetrain.tables.values import DateRule, for_gaps, read_categories, read_numbers, read_seconds
 
 #: Parts of a date that repeat -> their length in seconds. Each becomes a sine and a cosine.
 CYCLES: Final = {"hour": DAY, "weekday": 7 * DAY, "season": YEAR}
@@ -27,7 +27,8 @@ class Number:
     """A column of numbers, which are inputs as they are. `unit` is text around each, such as `$` or `kg`.
 
     A gap becomes the `mean`; without one it is refused. With `gaps`, a further input is 1 for a gap. Yes and no are 1
-    and 0, unless the mean is outside this range.
+    and 0, unless the mean is outside this range. `decimal` and `thousands` are the marks of the training data, `.` or `,`,
+    which decide whether `1.250` is 1.25 or 1250.
     """
 
     name: str
@@ -35,17 +36,29 @@ class Number:
     deviation: float = 1.0
     gaps: bool = False
     unit: str = ""
+    decimal: Literal[".", ","] | None = None
+    thousands: Literal[".", ","] | None = None
+
+    def __post_init__(self) -> None:
+        if not {self.decimal, self.thousands} <= {None, ".", ","} or self.decimal == self.thousands is not None:
+            raise ValueError(
+                f"{self.name} has decimal={self.decimal!r} and thousands={self.thousands!r}: expected '.' for one and ',' for the other"
+            )
 
     @property
     def scales(self) -> list[tuple[float, float]]:
         """Return the mean and the standard deviation of each input, except for the mark of gaps."""
         return [(self.mean or 0.0, self.deviation)]
 
-    def encoded(self, table: Table, place: int) -> tuple[Array, Array]:
-        """Return the inputs [rows, n], and which rows are gaps."""
-        bare = without_unit(table, place, self.unit)
-        flags = bare.flags(place) if 0 <= (self.mean or 0) <= 1 else None
-        numbers = flags or bare.checked_numbers(place, "" if self.mean is None else for_gaps())
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
+        """Return the inputs [rows, n], and which rows are gaps. With `alone`, no row is read in the light of another."""
+        bare, remedy = without_unit(table, place, self.unit), "" if self.mean is None else for_gaps()
+        rule = MarkRule(table.decimal, table.separator, self.decimal, self.thousands, self.mean, self.deviation)
+        takes_flags = 0 <= (self.mean or 0) <= 1
+        if alone or ((self.decimal or self.thousands) and not proofs(distinct(bare.columns[place])[0])):
+            numbers = read_numbers(bare, place, rule, remedy, takes_flags=takes_flags)
+        else:
+            numbers = (bare.flags(place) if takes_flags else None) or bare.checked_numbers(place, remedy)
         if self.mean is None and numbers.gaps.any():
             raise DataFileInvalid(
                 f"{table.cell(int(numbers.gaps.argmax()), place)}: expected a number, or a task that fills gaps: a new task name "
@@ -67,19 +80,9 @@ class Category:
         """See `Number`."""
         return [(0.0, 1.0)] * len(self.values)
 
-    def encoded(self, table: Table, place: int) -> tuple[Array, Array]:
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
         """See `Number`."""
-        (texts, codes), gaps = words_of(table, place), table.numbers(place).gaps
-        known = {plain(str(value)): at for at, value in enumerate(self.values)}
-        same = same_answers([*map(str, self.values)], [texts[code] for code in np.unique(codes[~gaps])])
-        places = [known.get(plain(text), same.get(text, -1)) for text in texts]
-        chosen = np.where(gaps, -1, np.array(places, np.int64)[codes])
-        unknown = (chosen < 0) & ~gaps
-        names = listed([texts[code] for code in np.unique(codes[unknown])])
-        table.note(
-            f"Categories of {table.called(place)} that the task does not know count as none of its own ({names})",
-            unknown,
-        )
+        chosen, gaps = read_categories(table, place, [*map(str, self.values)], alone=alone)
         return chosen[:, None] == np.arange(len(self.values)), gaps
 
 
@@ -87,21 +90,26 @@ class Category:
 class Date:
     """A column of dates or times, of which these `parts` are inputs: `hour`, `weekday`, `season`, `year`.
 
-    `mean` and `deviation` are those of the year, counted from 2000. `day_first` is the order of `01/02/2024`. For `gaps` see `Number`.
+    `mean` and `deviation` are those of the year, counted from 2000. `day_first` is the order of `01/02/2024`, if it is known. Times of
+    other zones are converted to the `zone` of the training data, such as `+09:00`; it is `local` if they named none. For `gaps` see
+    `Number`.
     """
 
     name: str
     parts: Sequence[str]
     mean: float = 0.0
     deviation: float = 1.0
-    day_first: bool = False
+    day_first: bool | None = None
     gaps: bool = False
+    zone: str | None = None
 
     def __post_init__(self) -> None:
         if not set(self.parts) <= {*CYCLES, TREND}:
             raise ValueError(
                 f"the parts of {self.name} are {self.parts!r}: expected a list of {', '.join(CYCLES)} or {TREND}"
             )
+        if self.zone not in (None, LOCAL) and parse_zone(self.zone) is None:
+            raise ValueError(f"the zone of {self.name} is {self.zone!r}: expected one such as '+09:00', or {LOCAL!r}")
 
     @property
     def scales(self) -> list[tuple[float, float]]:
@@ -112,9 +120,10 @@ class Date:
             for scale in ([(self.mean, self.deviation)] if part == TREND else [(0.0, 1.0)] * 2)
         ]
 
-    def encoded(self, table: Table, place: int) -> tuple[Array, Array]:
+    def encoded(self, table: Table, place: int, *, alone: bool = False) -> tuple[Array, Array]:
         """See `Number`."""
-        seconds, inputs = seconds_in(table, place, day_first=self.day_first), list[Array]()
+        rule = DateRule(self.day_first, self.zone, needs_day=set(self.parts) != {"hour"}, alone=alone)
+        seconds, inputs = read_seconds(table, place, rule), list[Array]()
         for part in self.parts:
             inputs += (
                 [seconds / YEAR]
@@ -150,25 +159,20 @@ class Columns:
         """Return the columns that `to_json` has described."""
         columns = (
             KINDS[entry["kind"]](**{key: entry[key] for key in entry.keys() - {"kind"}})
-            for entry in document["columns"]
+            for entry in column_entries(document)
         )
         return cls(*columns, missing=document["missing"])
 
     def to_json(self) -> dict[str, Any]:
         """Describe the columns, without the fields that have their defaults."""
-        entries = []
-        for column in self.columns:
-            values = {
-                one.name: getattr(column, one.name)
-                for one in fields(column)
-                if one.default is MISSING or getattr(column, one.name) != one.default
-            }
-            lists = {name: [*map(str, value)] for name, value in values.items() if isinstance(value, list | tuple)}
-            entries.append({"kind": type(column).__name__.lower(), **values, **lists})
-        return {"columns": entries, "missing": [*self.missing]}
+        return columns_document([*map(describe_column, self.columns)], self.missing)
 
-    def encode(self, table: Table, places: Sequence[int] | None = None) -> npt.NDArray[np.float32]:
+    def encode(
+        self, table: Table, places: Sequence[int] | None = None, *, alone: bool = False
+    ) -> npt.NDArray[np.float32]:
         """Return the examples [rows, width]. The columns are found by their names, unless `places` has their positions.
+
+        With `alone`, which is for predictions, each row is read as it would be without the others.
 
         Raises:
             DataFileInvalid: a column is missing, or a cell does not fit its column.
@@ -176,7 +180,7 @@ class Columns:
         places = places or [table.place(name, "all of the task's columns") for name in self.names]
         x, begin = np.empty((len(table), self.width), np.float32), 0
         for column, place in zip(self.columns, places, strict=True):
-            inputs, gaps = column.encoded(table, place)
+            inputs, gaps = column.encoded(table, place, alone=alone)
             if not column.gaps:
                 table.note(f"Gaps in {table.called(place)} are filled, but the task has no input that marks them", gaps)
             for part in (inputs, *[gaps[:, None]] * column.gaps):
@@ -188,24 +192,15 @@ class Columns:
         return x
 
 
-def for_gaps() -> str:
-    """Return the remedy for a text that may stand for a gap, for the end of a message."""
-    return f", or {option('missing')} with this text if it stands for a gap"
-
-
-def seconds_in(table: Table, place: int, *, day_first: bool) -> npt.NDArray[np.float64]:
-    """Return a column's dates (`edgetrain.tables.dates`), and NaN for gaps.
-
-    Raises:
-        DataFileInvalid: a cell is something else.
-    """
-    (cells, codes), gaps = distinct(table.columns[place]), table.numbers(place).gaps
-    seconds = np.array([seconds_of(cell, day_first=day_first) for cell in cells], np.float64)[codes]
-    if (wrong := np.isnan(seconds) & ~gaps).any():
-        raise DataFileInvalid(
-            f"{table.cell(int(wrong.argmax()), place)}: expected a date, {'day' if day_first else 'month'} first{for_gaps()}"
-        )
-    return np.where(gaps, np.nan, seconds)
+def describe_column(column: Column) -> dict[str, Any]:
+    """Return a column's kind, and those of its fields that do not have their defaults."""
+    values = {
+        one.name: getattr(column, one.name)
+        for one in fields(column)
+        if one.default is MISSING or getattr(column, one.name) != one.default
+    }
+    lists = {name: [*map(str, value)] for name, value in values.items() if isinstance(value, list | tuple)}
+    return {"kind": type(column).__name__.lower(), **values, **lists}
 
 
 def without_unit(table: Table, place: int, unit: str) -> Table:

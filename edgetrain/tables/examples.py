@@ -9,7 +9,7 @@ import numpy as np
 from edgetrain.contracts import LABEL_COLUMN, SAMPLE_WEIGHT, TABLE_COLUMNS, Kind, TaskSpec
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.tables.cells import Array
-from edgetrain.tables.columns import Columns
+from edgetrain.tables.columns import Category, Columns, Number
 from edgetrain.tables.labels import label_remedy, with_classes, with_numbers
 from edgetrain.tables.reading import Reading
 from edgetrain.tables.table import Table
@@ -60,13 +60,20 @@ class Form:
         """Return how to read a file for this form. Columns that are called by their numbers mean that there is no header."""
         names = (*self.learned, *(self.columns.names if self.columns else ()))
         is_numbered = self.columns is not None and all(name.isdigit() and int(name) for name in names)
+        columns = self.columns.columns if self.columns else ()
+        categories = [str(value) for column in columns if isinstance(column, Category) for value in column.values]
         return replace(
             given,
             names=(*given.names, *names),
-            words=self.labels,
+            words=(*self.labels, *categories),
             header=False if given.header is None and is_numbered else given.header,
             missing=(*given.missing, *(self.columns.missing if self.columns else ())),
         )
+
+    def request(self, given: Reading) -> Reading:
+        """Do the same as `reading` for rows that want predictions."""
+        columns = self.columns.columns if self.columns else ()
+        return replace(self.reading(given), measured=[column.name for column in columns if isinstance(column, Number)])
 
     def labelled(self, table: Table) -> tuple[Table, Array, Array | None, list[int]]:
         """Return the rows with labels, these labels, the rows' weights if a column has them, and the positions of all these columns.

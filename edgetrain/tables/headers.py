@@ -158,7 +158,7 @@ def _named_row(top: Sequence[Row], known: Collection[str]) -> int | None:
         names = _names(cells)
         counts = names == tuple(map(str, range(len(names))))
         ranks.append((sum(plain(name) in wanted and (counts or not is_number(name)) for name in names), _filled(cells)))
-    best = max(ranks, key=lambda rank: (rank[0] > 0, rank[1]))
+    best = max(ranks)
     return ranks.index(best) if best[0] else None
 
 
@@ -182,7 +182,11 @@ def _has_row_names(sheet: Sheet, names: int, rows: Sequence[Sequence[Cell]]) -> 
     Between commas, the surplus cell may be the half of a number, so the names have to be quoted or count the rows.
     """
     firsts = [text_of(cells[0]) for cells in rows]
-    if len(rows) < 2 or any(len(cells) != names + 1 for cells in rows) or not any(text_of(cells[-1]) for cells in rows):
+    if (
+        len(rows) < 2 - sheet.quotes_first
+        or any(len(cells) != names + 1 for cells in rows)
+        or not any(text_of(cells[-1]) for cells in rows)
+    ):
         return False
     counts = firsts == [str(number + 1) for number in range(len(rows))]
     return len(set(firsts)) == len(firsts) and (sheet.separator != "," or sheet.quotes_first or counts)

@@ -5,20 +5,23 @@ A row is left out only if the file's structure shows that it is not an example, 
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from itertools import islice
+from dataclasses import dataclass, field, replace
+from itertools import islice, takewhile
 from pathlib import Path
 from typing import Final
 
 import numpy as np
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.tables.cells import Array, is_gap, is_number, text_of
+from edgetrain.tables.cells import NO_NUMBER, Array, is_gap, is_number, text_of
 from edgetrain.tables.headers import Header, chosen_sheet, header_of, is_of_numbers, recurs
 from edgetrain.tables.renaming import renamed
 from edgetrain.tables.sheets import Row, Sheet, sheets_in
 from edgetrain.tables.table import Table, lines_of
 from edgetrain.tables.totals import Totals, without_totals
+from edgetrain.text.answers import EVERY
+from edgetrain.text.classes import plain
+from edgetrain.text.numbers import Mark
 
 #: A whole table is in memory: with ten columns it takes some 500 MB.
 MOST_ROWS: Final = 1_000_000
@@ -29,6 +32,12 @@ DESCRIPTIONS: Final = 2
 #: A unit in such a row.
 UNIT: Final = re.compile(r"[^\s\d]\S{0,7}")
 SEPARATORS: Final = re.compile(r"[;,\t|]")
+STARTS_AS_NUMBER: Final = re.compile(r"\W*\d")
+#: The words of the options -> their meaning.
+DATE_ORDERS: Final[Mapping[str | None, bool]] = {"day-first": True, "month-first": False}
+DECIMAL_MARKS: Final[Mapping[str | None, Mark]] = {"point": ".", "comma": ","}
+#: The lines that are not rows, by the remark about them.
+Skipped = dict[str, list[int]]
 
 
 @dataclass(frozen=True)
@@ -41,42 +50,128 @@ class Reading:
     header: bool | None = None
     totals: Totals | None = None
     missing: Collection[str] = ()
+    day_first: bool | None = None
+    decimal: Mark | None = None
     #: See `edgetrain.tables.renaming`.
     rename_columns: Mapping[str, str] = field(default_factory=dict)
     rename_values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    #: Set for predictions, to the names of the task's columns of numbers. No row is then left out because of the other rows.
+    measured: Collection[str] | None = None
+
+    def applied_to(self, table: Table) -> Table:
+        """Return the table with what the user says about its gaps, numbers and dates."""
+        missing = {*table.missing, *(text.strip().lower() for text in self.missing)}
+        return replace(table, missing=missing, decimal=self.decimal, day_first=self.day_first, _read={})
 
 
-def read_table(path: Path, reading: Reading, body: bytes | None = None) -> Table:
+@dataclass(frozen=True)
+class Layout:
+    """The `sheet` that has a file's table, and its `header`. The rows follow line `begin`; `notes` name what is before them."""
+
+    sheet: Sheet
+    header: Header
+    begin: int
+    units: tuple[str, ...]
+    notes: tuple[tuple[str, str], ...]
+
+
+def read_table(path: Path, reading: Reading, body: bytes | None = None, *, max_columns: int | None = None) -> Table:
     """Read a file's table, or the text in `body`, for which `path` is only a name.
 
     Raises:
         NoTable: it has none.
+        TooWide: text has more than `max_columns`.
         DataFileInvalid: it is damaged or too long, a row has another width, or it has two readings; the message names the remedy.
     """
+    layout = find_layout(path, reading, body, max_columns=max_columns)
+    table = build_table(path, reading, layout, layout.sheet.rows())
+    totals = reading.totals or (None if reading.measured is None else "keep")
+    return renamed(without_totals(table, totals), reading.rename_columns, reading.rename_values)
+
+
+def find_layout(path: Path, reading: Reading, body: bytes | None = None, *, max_columns: int | None = None) -> Layout:
+    """Find the table in a file, by its first rows. Raises as `read_table` does."""
     names = (*reading.names, *(name for name in reading.rename_columns if not name.isdigit()))
     words = (*reading.words, *(old for changes in reading.rename_values.values() for old in changes))
-    sheets = sheets_in(path, reading.encoding, {*names, *words}, body)
+    sheets = sheets_in(path, reading.encoding, {*names, *words}, body, max_columns=max_columns)
     sheet, top, others = chosen_sheet(str(path), sheets, names)
     header = header_of(str(path), sheet, top, names, has_names=reading.header)
-    described = _descriptions([row for row in top if row[0] > header.line]) if header.is_written else []
+    below = [row for row in top if row[0] > header.line and header.is_written]
+    described = _descriptions(below) if reading.measured is None else _units(below, header, reading)
     skipped = {
-        "Skipped lines above the table": [line for line, _ in top if line < header.line + (not header.is_written)]
+        "Skipped lines above the table": [line for line, _ in top if line < header.line + (not header.is_written)],
+        "Skipped lines that describe the columns": [line for line, _ in described],
     }
-    skipped["Skipped lines that describe the columns"] = [line for line, _ in described]
-    begin = max([header.line, *(line for line, _ in described)])
-    lines, columns = _columns(path, sheet, len(header.names), _rows(path, sheet, header, begin, skipped))
-    notes = [
-        (remark, f"{path.name}, {lines_of(sheet.unit, numbers)}") for remark, numbers in skipped.items() if numbers
-    ]
-    notes += [("Skipped sheets", f"{path.name}, {name}") for name in others]
     units = next((cells for _, cells in described if len(cells) == len(header.names)), ())
-    table = Table(
-        str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, sheet.separator == ",",
-        {text.strip().lower() for text in reading.missing},
+    return Layout(
+        sheet,
+        header,
+        max([header.line, *(line for line, _ in described)]),
         tuple(text if UNIT.fullmatch(text) else "" for text in map(text_of, units)),
-        notes=notes, doubt=sheet.doubt,
+        (*_notes(path, sheet, skipped), *(("Skipped sheets", f"{path.name}, {name}") for name in others)),
+    )
+
+
+def build_table(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row]) -> Table:
+    """Return these rows of a file as a table.
+
+    Raises:
+        DataFileInvalid: they are too many, or one has another width.
+    """
+    sheet, header, skipped = layout.sheet, layout.header, Skipped()
+    lines, columns = _columns(path, sheet, len(header.names), select_rows(path, reading, layout, rows, skipped))
+    table = Table(
+        str(path), path.name, header.names, columns, lines, sheet.unit, header.is_written, sheet.separator,
+        units=layout.units, notes=[*layout.notes, *_notes(path, sheet, skipped)], doubt=sheet.doubt,
     )  # fmt: skip
-    return renamed(without_totals(table, reading.totals), reading.rename_columns, reading.rename_values)
+    return reading.applied_to(table)
+
+
+def select_rows(path: Path, reading: Reading, layout: Layout, rows: Iterable[Row], skipped: Skipped) -> Iterator[Row]:
+    """Yield the table's rows with a cell for each column, and add the lines of the others to `skipped`.
+
+    Raises:
+        DataFileInvalid: a row has another width.
+    """
+    sheet, header = layout.sheet, layout.header
+    width, names = len(header.names), [name for name in header.names if name]
+    last = max((at for at, name in enumerate(header.names) if name), default=0)
+    for line, cells in rows:
+        if line <= layout.begin:
+            continue
+        if (
+            len(cells) == width
+            and cells[last] not in ("", None)
+            and (cells[last] != header.names[last] or not header.is_written)
+        ):
+            yield line, cells
+            continue
+        texts, is_whole = [text for text in map(text_of, cells) if text], len(cells) > last
+        if not texts:
+            if reading.measured is not None and cells and is_whole:
+                skipped.setdefault("Skipped lines without a value", []).append(line)
+        elif texts == names and header.is_written:
+            skipped.setdefault("Skipped lines that repeat the names", []).append(line)
+        elif _is_remark(texts, width, len(cells)) and not _may_be_asked(texts[0], reading, is_whole=is_whole):
+            skipped.setdefault("Skipped lines with only a remark", []).append(line)
+        elif is_whole and not any(map(text_of, cells[width:])):
+            yield line, [*cells, *[""] * width][:width]
+        else:
+            is_open, is_other = any("\n" in text for text in texts), len(cells) == 1 and SEPARATORS.search(texts[0])
+            hint = (
+                " (is a quote open?)"
+                if is_open
+                else " (its separator may differ from that of the names)"
+                if is_other
+                else ""
+            )
+            raise DataFileInvalid(
+                f"{path}, {sheet.unit} {line} has {len(cells)} cells: expected {width}{hint}{sheet.doubt}"
+            )
+
+
+def _notes(path: Path, sheet: Sheet, skipped: Skipped) -> list[tuple[str, str]]:
+    return [(remark, f"{path.name}, {lines_of(sheet.unit, lines)}") for remark, lines in skipped.items() if lines]
 
 
 def _descriptions(rows: Sequence[Row]) -> list[Row]:
@@ -92,41 +187,22 @@ def _descriptions(rows: Sequence[Row]) -> list[Row]:
     return []
 
 
-def _rows(path: Path, sheet: Sheet, header: Header, begin: int, skipped: dict[str, list[int]]) -> Iterator[Row]:
-    """Yield the rows after line `begin` with a cell for each column, and add the lines of the others to `skipped`."""
-    width, names = len(header.names), [name for name in header.names if name]
-    last = max((at for at, name in enumerate(header.names) if name), default=0)
-    for line, cells in sheet.rows():
-        if line <= begin:
-            continue
-        if (
-            len(cells) == width
-            and cells[last] not in ("", None)
-            and (cells[last] != header.names[last] or not header.is_written)
-        ):
-            yield line, cells
-            continue
-        texts = [text for text in map(text_of, cells) if text]
-        if not texts:
-            continue
-        if texts == names and header.is_written:
-            skipped.setdefault("Skipped lines that repeat the names", []).append(line)
-        elif _is_remark(texts, width, len(cells)):
-            skipped.setdefault("Skipped lines with only a remark", []).append(line)
-        elif len(cells) > last and not any(map(text_of, cells[width:])):
-            yield line, [*cells, *[""] * width][:width]
-        else:
-            is_open, is_other = any("\n" in text for text in texts), len(cells) == 1 and SEPARATORS.search(texts[0])
-            hint = (
-                " (is a quote open?)"
-                if is_open
-                else " (its separator may differ from that of the names)"
-                if is_other
-                else ""
-            )
-            raise DataFileInvalid(
-                f"{path}, {sheet.unit} {line} has {len(cells)} cells: expected {width}{hint}{sheet.doubt}"
-            )
+def _units(rows: Sequence[Row], header: Header, reading: Reading) -> list[Row]:
+    """Return the first rows if the task's columns of numbers have no digit in them, and at least two have a word that is no answer."""
+    measured = {*map(plain, reading.measured or ())}
+    places = [at for at, name in enumerate(header.names) if plain(name) in measured]
+
+    def describes(row: Row) -> bool:
+        cells = [cell for at in places if at < len(row[1]) and not is_gap(cell := row[1][at], reading.missing)]
+        words = [word for cell in cells if (word := plain(text_of(cell))) not in (*EVERY, *NO_NUMBER)]
+        return len(words) == len(cells) > 1 and not any(STARTS_AS_NUMBER.match(word) for word in words)
+
+    return [*takewhile(describes, rows[:DESCRIPTIONS])]
+
+
+def _may_be_asked(text: str, reading: Reading, *, is_whole: bool) -> bool:
+    """Return whether a row with only this text wants a prediction: it has the table's width, or a word that the task knows."""
+    return reading.measured is not None and (text in reading.words or (is_whole and not text.startswith("#")))
 
 
 def _is_remark(texts: Sequence[str], width: int, cells: int) -> bool:

@@ -3,7 +3,7 @@
 import csv
 import io
 import re
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
 from pathlib import Path
@@ -15,6 +15,8 @@ from edgetrain.text.code_pages import decode_known
 from edgetrain.text.numbers import Cell
 
 if TYPE_CHECKING:
+    from _csv import Reader
+
     from pyarrow.parquet import ParquetFile
 
 SEPARATORS: Final = ",;\t| "
@@ -30,6 +32,15 @@ PART: Final = 1 << 16
 PARQUET_ROWS: Final = 1_000
 
 Row = tuple[int, Sequence[Cell]]
+
+
+class TooWide(DataFileInvalid):
+    """A row has more cells than a request may have."""
+
+    def __init__(self, where: str, cells: int, max_columns: int) -> None:
+        super().__init__(
+            f"{where} has {cells:,} columns: expected at most {max_columns:,}; send only those of the task"
+        )
 
 
 @dataclass(frozen=True)
@@ -49,12 +60,20 @@ class Sheet:
     quotes_first: bool = False
 
 
-def sheets_in(path: Path, encoding: str | None, known: Collection[str], body: bytes | None = None) -> list[Sheet]:
+def sheets_in(
+    path: Path,
+    encoding: str | None,
+    known: Collection[str],
+    body: bytes | None = None,
+    *,
+    max_columns: int | None = None,
+) -> list[Sheet]:
     """Return a file's sheets. Text gives one sheet for each possible separator.
 
     `known` are words that the text must contain; they identify its code page. With `body`, which has to be text, `path` is only a name.
 
     Raises:
+        TooWide: text has more than `max_columns`.
         DataFileInvalid: the file is damaged, or is not a table.
     """
     with path.open("rb") if body is None else io.BytesIO(body) as opened:
@@ -71,19 +90,48 @@ def sheets_in(path: Path, encoding: str | None, known: Collection[str], body: by
     if beginning == PARQUET:
         return [Sheet(path.name, lambda: _parquet_rows(path))]
     text, doubt = decode_known(path.read_bytes() if body is None else body, str(path), encoding, known)
+    if max_columns is not None:
+        _check_width(path, text, max_columns)
     named = SEPARATOR_LINE.match(text)
     separators = dict.fromkeys([*(named.groups() if named else ()), ",", *(one for one in SEPARATORS if one in text)])
     return [
-        Sheet(path.name, _text_rows(path, text, one), one, doubt, "line", QUOTES_FIRST.match(text) is not None)
+        Sheet(
+            path.name,
+            _text_rows(path, text, one, max_columns),
+            one,
+            doubt,
+            "line",
+            QUOTES_FIRST.match(text) is not None,
+        )
         for one in separators
     ]
 
 
-def _text_rows(path: Path, text: str, separator: str) -> Callable[[], Iterator[Row]]:
+def is_text(path: Path) -> bool:
+    """Return whether a file is neither a workbook nor a Parquet file."""
+    with path.open("rb") as opened:
+        return opened.read(len(PARQUET)) not in (*WORKBOOKS, PARQUET)
+
+
+def split_cells(lines: Iterable[str], separator: str) -> "Reader":
+    """Return a reader of the cells in lines of text, which have their line ends."""
+    return csv.reader(lines, delimiter=separator, skipinitialspace=True)
+
+
+def _check_width(path: Path, text: str, max_columns: int) -> None:
+    """Refuse a line with too many separators, before any cell is read."""
+    for number, line in enumerate(_lines(text), 1):
+        if len(line) >= max_columns and (count := max(map(line.count, SEPARATORS.strip(" ")))) >= max_columns:
+            raise TooWide(f"{path}, line {number}", count + 1, max_columns)
+
+
+def _text_rows(path: Path, text: str, separator: str, max_columns: int | None) -> Callable[[], Iterator[Row]]:
     def rows() -> Iterator[Row]:
-        lines = csv.reader(_lines(text), delimiter=separator, skipinitialspace=True)
+        lines = split_cells(_lines(text), separator)
         try:
             for cells in lines:
+                if max_columns is not None and len(cells) > max_columns:  # over several lines, or between spaces
+                    raise TooWide(f"{path}, line {lines.line_num}", len(cells), max_columns)
                 yield lines.line_num, cells
         except csv.Error as error:
             raise DataFileInvalid(

@@ -9,10 +9,12 @@ import numpy as np
 
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tables.cells import Array, distinct, is_number, text_of
-from edgetrain.tables.columns import TREND, Category, Column, Date, Number, for_gaps, seconds_in, without_unit
-from edgetrain.tables.dates import DAY, YEAR, day_orders, seconds_of
+from edgetrain.tables.columns import TREND, Category, Column, Date, Number, without_unit
+from edgetrain.tables.dates import DAY, YEAR, choose_zone, day_orders, may_have_zone, parse_moment
 from edgetrain.tables.inputs import COUNTED, ID, not_measured
+from edgetrain.tables.marks import WrittenMarks
 from edgetrain.tables.table import Table, words_of
+from edgetrain.tables.values import DateRule, for_gaps, read_seconds
 from edgetrain.text.answers import one_spelling
 from edgetrain.text.classes import plain
 from edgetrain.text.option_words import option
@@ -69,13 +71,15 @@ class Spread:
 
 @dataclass
 class ColumnSurvey:
-    """What the cells of a column are. `is_kept`: the user wants it as an input. `day_first` is the order of dates, if the user says it."""
+    """What the cells of a column are. `is_kept`: the user wants it as an input."""
 
     name: str
     is_kept: bool = False
-    day_first: bool | None = None
     #: Whether a table's type says that it has categories.
     is_categorical: bool = False
+    #: Codes that are equal as numbers (`find_twins`), in a table without words.
+    twins: list[str] = field(default_factory=list)
+    marks: WrittenMarks = field(default_factory=WrittenMarks)
     values: int = 0
     gaps: int = 0
     numbers: Spread = field(default_factory=Spread)
@@ -101,6 +105,8 @@ class ColumnSurvey:
         self.doubt = self.doubt or (numbers.doubt and f"{table.where}: {numbers.doubt}")
         if not words.any():
             texts = [*map(text_of, np.unique(numbers.values[~numbers.gaps])[: REMEMBERED + 1].tolist())]
+            texts = self._with_twins(table, place, texts) if len(texts) <= MOST_CATEGORIES else texts
+            self.marks.add(table, place)
             self.reasons += [not_measured(table, place)] if len(texts) and len(table) >= COUNTED else []
         else:
             every, codes = words_of(table, place)
@@ -120,18 +126,18 @@ class ColumnSurvey:
         words, gaps, count = self.values - self.numbers.count, self.gaps > 0, len(self.texts)
         if not self.values:
             return "it is empty"
-        if self.is_categorical:
+        if self.is_categorical or (self.twins and count <= (MOST_CATEGORIES if self.has_leading_zeros else FEW)):
             return self._category()
         if not words:
             if self.doubt:
                 raise DataFileInvalid(self.doubt)
             reason = self.reasons[0] if self.reasons and all(self.reasons) and not self.is_kept else None
-            return reason or Number(self.name, *self.numbers.scale, gaps)
+            return reason or Number(self.name, *self.numbers.scale, gaps, "", *self.marks.stored)
         if sum(map(len, self.dates)) >= self.values:
             return self._date()
         if count > FEW and [spread.count for spread in self.units.values()] == [self.values]:
             ((unit, spread),) = self.units.items()
-            return Number(self.name, *spread.scale, gaps, unit)
+            return Number(self.name, *spread.scale, gaps, unit, *self.marks.stored)
         if count > FEW and (
             words < STRAY * self.values or sum(not is_number(text) for text in self.texts.values()) <= COUNTED
         ):
@@ -145,6 +151,18 @@ class ColumnSurvey:
         """Return its different values, with one spelling of yes and one of no."""
         return [*dict.fromkeys(one_spelling(self.texts.values()).values())]
 
+    @property
+    def has_leading_zeros(self) -> bool:
+        """Return whether one of its twins is written like `007`."""
+        return any(re.match(r"0\d", text) for text in self.twins)
+
+    def _with_twins(self, table: Table, place: int, numbers: list[str]) -> list[str]:
+        """Return the different numbers of a column without words, with each spelling of those that are codes."""
+        every, codes = words_of(table, place)
+        texts = [*dict.fromkeys(every[code] for code in np.unique(codes[~table.numbers(place).gaps]))]
+        self.twins += [text for text in texts if text not in numbers]
+        return texts if len(texts) > len(numbers) else numbers
+
     def _category(self) -> Category | str:
         count = len(self.texts)
         different = count if count <= REMEMBERED else self.different
@@ -157,28 +175,34 @@ class ColumnSurvey:
         return Category(self.name, sorted(self.words, key=float if are_numbers else plain), self.gaps > 0)
 
     def _date(self) -> Date | str:
-        orders = day_orders(cell for table in self.dates for cell in distinct(table.columns[0])[0])
-        day_first = self.day_first if self.day_first is not None else True in orders
-        if self.day_first is None and orders.keys() == {None}:
+        cells = [cell for table in self.dates for cell in distinct(table.columns[0])[0]]
+        orders, day_first = day_orders(cells).keys(), self.dates[0].day_first
+        if day_first is None and orders == {None}:
             raise DataFileInvalid(
                 f"{self.word}, and no date shows whether the day is first: expected {option('date_order', 'day-first')} or month-first"
             )
+        day_first = True in orders if day_first is None and orders else day_first
+        moments = (parse_moment(cell, day_first=bool(day_first)) for cell in cells if may_have_zone(cell))
+        offsets = {moment.utcoffset() for moment in moments if moment is not None}
+        zone = choose_zone(offset.total_seconds() for offset in offsets if offset is not None)
         years, has_times = Spread(), False
         for table in self.dates:
-            seconds = seconds_in(table, 0, day_first=day_first)
+            seconds = read_seconds(table, 0, DateRule(day_first, zone))
             years.add(seconds / YEAR)
             has_times = has_times or bool(np.nansum(seconds % DAY))
         days = (years.high - years.low) * YEAR / DAY
         parts = date_parts(math.inf if self.is_kept else days, has_times=has_times)
         mean, deviation = years.scale if TREND in parts else (0.0, 1.0)
         return (
-            Date(self.name, parts, mean, deviation, day_first, self.gaps > 0)
+            Date(self.name, parts, mean, deviation, day_first, self.gaps > 0, zone)
             if parts
             else "its dates cover less than two weeks"
         )
 
     def _add_words(self, table: Table, place: int, words: list[str]) -> None:
-        dated = [any(seconds_of(word, day_first=first) is not None for first in (False, True)) for word in words[:FEW]]
+        dated = [
+            any(parse_moment(word, day_first=first) is not None for first in (False, True)) for word in words[:FEW]
+        ]
         if 2 * sum(dated) > len(dated):
             self.dates.append(
                 Table(
@@ -189,8 +213,11 @@ class ColumnSurvey:
                     table.lines,
                     table.unit,
                     missing=table.missing,
+                    day_first=table.day_first,
                 )
             )
         elif (match := WITH_UNIT.fullmatch(words[0])) is not None:
             unit = match[1] or match[2]
-            self.units.setdefault(unit, Spread()).add(without_unit(table, place, unit).numbers(place).values)
+            bare = without_unit(table, place, unit)
+            self.units.setdefault(unit, Spread()).add(bare.numbers(place).values)
+            self.marks.add(bare, place)

@@ -1,10 +1,11 @@
 """A table in memory: named columns of cells, and what was left out while it was read."""
 
 import math
+import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby
-from typing import Any, Self
+from typing import Any, Final, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -24,7 +25,12 @@ from edgetrain.tables.cells import (
 )
 from edgetrain.text.answers import answers_among
 from edgetrain.text.classes import listed, plain
-from edgetrain.text.numbers import Mark, number_in
+from edgetrain.text.numbers import Cell, Mark, number_in
+from edgetrain.text.option_words import or_option
+
+#: A number that may be a code, and the fraction of a whole number.
+CODE: Final = re.compile(r"[0-9]+(\.[0-9]+)?")
+ZEROS: Final = re.compile(r"\.0+$")
 
 
 @dataclass(frozen=True)
@@ -42,8 +48,12 @@ class Table:
     lines: npt.NDArray[np.int64]
     unit: str = "row"
     has_header: bool = True
-    commas_separate: bool = True
+    #: That of text; empty for a workbook.
+    separator: str = ","
     missing: Collection[str] = ()
+    #: The decimal mark and the order of dates, if the user names them.
+    decimal: Mark | None = None
+    day_first: bool | None = None
     #: The columns' units, if a row below the names has them.
     units: tuple[str, ...] = ()
     #: The positions of the columns whose type says that they have categories, even if these are numbers.
@@ -99,9 +109,10 @@ class Table:
         return place
 
     def numbers(self, place: int) -> Numbers:
-        """Return a column's numbers. Its decimal mark is the one that its own cells prove, or else the other columns'."""
+        """Return a column's numbers. Its decimal mark is the user's, or the one that its own cells prove, or else the other columns'."""
         if place not in self._read:
-            quick = plain_numbers(self.columns[place], self.missing) if self.commas_separate else None
+            is_plain = self.decimal == "." or (self.decimal is None and self.separator == ",")
+            quick = plain_numbers(self.columns[place], self.missing) if is_plain else None
             self._read[place] = quick or self._with_a_mark(place)
         return self._read[place]
 
@@ -150,6 +161,8 @@ class Table:
         return replace(self, columns=[cells[~rows] for cells in self.columns], lines=self.lines[~rows], _read=read)
 
     def _with_a_mark(self, place: int) -> Numbers:
+        if self.decimal is not None:
+            return numbers_of(self.columns[place], self.decimal, self.missing)
         cells, name = distinct(self.columns[place])[0], self.called(place)
         own = proofs(cells)
         if own:
@@ -158,20 +171,23 @@ class Table:
                 numbers_of(self.columns[place], next(iter(own)), self.missing), doubt=doubt, doubted=[*own.values()][-1]
             )
         marked = next((cell for cell in cells if isinstance(cell, str) and THOUSANDS.fullmatch(cell.strip())), None)
-        if marked is None or (self.commas_separate and "." in marked):
+        if marked is None or (self.separator == "," and "." in marked):
             return numbers_of(self.columns[place], ".", self.missing)
         marks: set[Mark] = {mark for column in self.columns for mark in _proofs_of_numbers(column)}
         mark: Mark = "," if marks == {","} else "."
         numbers, doubt = numbers_of(self.columns[place], mark, self.missing), ""
         if len(marks) != 1:
             low, high = sorted(number_in(marked, one) or 0 for one in (".", ","))
-            doubt = f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: expected '{marked}0' or '{high:.10g}'"
+            doubt = (
+                f"{marked!r} may be {low:.10g} or {high:.10g}, and no other number decides which: expected '{marked}0' or "
+                f"'{high:.10g}'{or_decimal_mark()}"
+            )
         elif mark in marked and any(
             isinstance(cell, str) and len(cell) == len("100") and cell.isdigit() for cell in cells
         ):
             doubt = (
                 f"{name} has whole numbers and {marked!r}, which may have a separator between thousands: expected '{marked}0' if it is a "
-                "fraction, or whole numbers without separators"
+                f"fraction, or whole numbers without separators{or_decimal_mark()}"
             )
         return replace(numbers, doubt=doubt, doubted=marked)
 
@@ -200,13 +216,37 @@ def _are_codes(cells: Array) -> bool:
 
 
 def words_of(table: Table, place: int) -> tuple[list[str], Array]:
-    """Return a column's different texts, with numbers in one form, and each cell's position among them."""
+    """Return a column's different texts, and each cell's position among them. Numbers have one form, except those of `find_twins`."""
     cells, codes = distinct(table.columns[place])
     values = np.empty(len(cells))
     values[codes] = table.numbers(place).values
+    twins = find_twins(cells, values.tolist(), has_words=bool(table.numbers(place).words.any()))
     return [
-        text_of(cell if math.isnan(value) else value) for cell, value in zip(cells, values.tolist(), strict=True)
+        text_of(cell if math.isnan(value) or cell in twins else value)
+        for cell, value in zip(cells, values.tolist(), strict=True)
     ], codes
+
+
+def find_twins(cells: Sequence[Cell], values: Sequence[float], *, has_words: bool) -> set[Cell]:
+    """Return the codes among a column's different cells that are equal as numbers, such as `007` and `7`, or `250.1` and `250.10`.
+
+    Programs write whole numbers in both ways, so `250` and `250.0` count only in a column that `has_words`, and fractions such as `250.1`.
+    """
+    spellings: dict[float, list[str]] = {}
+    for cell, value in zip(cells, values, strict=True):
+        if isinstance(cell, str) and not math.isnan(value) and CODE.fullmatch(cell.strip()):
+            spellings.setdefault(value, []).append(cell)
+    twins: set[Cell] = set()
+    counts_zeros = has_words and any(value % 1 for value in spellings)
+    for same in spellings.values():
+        if len(same) > 1 and len({cell.strip() if counts_zeros else ZEROS.sub("", cell.strip()) for cell in same}) > 1:
+            twins.update(same)
+    return twins
+
+
+def or_decimal_mark() -> str:
+    """Return the option that decides between a number's two readings, for the end of a message."""
+    return or_option("decimal_mark", "point", "comma")
 
 
 def lines_of(unit: str, lines: Sequence[int]) -> str:

@@ -47,6 +47,22 @@ def same_answers(known: Sequence[str], values: Sequence[str]) -> dict[str, int]:
     return {value: same[0] for value, same in found.items() if len(same) == 1}
 
 
+def place_answers(known: Sequence[str]) -> dict[str, int]:
+    """Return the spellings of yes and no that mean one of the `known` values, with its position. No other row has a say in this."""
+    theirs = answers_among(known)
+    spellings = EVERY if len({*theirs.values()}) == len(DIGITS) else WORDS | DIGITS
+    has_numbers = any(plain(name) not in DIGITS and number_of(name) is not None for name in known)
+    places = {
+        meaning: [at for at, name in enumerate(known) if theirs.get(plain(name)) is meaning]
+        for meaning in (False, True)
+    }
+    return {
+        word: places[meaning][0]
+        for word, meaning in spellings.items()
+        if len(places[meaning]) == 1 and not (has_numbers and word in DIGITS)
+    }
+
+
 def in_order(classes: Iterable[str]) -> list[str]:
     """Sort the names of classes. No and yes come first, so that their numbers are 0 and 1."""
     names = sorted(classes, key=plain)

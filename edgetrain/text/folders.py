@@ -32,14 +32,22 @@ def folders_in(folder: Path) -> list[Path]:
     return sorted(path for path in folder.iterdir() if path.is_dir() and not path.name.startswith(HIDDEN))
 
 
-def files_below(folder: Path, above: frozenset[Path] = frozenset()) -> Iterator[Path]:
+def files_below(
+    folder: Path,
+    above: frozenset[Path] = frozenset(),
+    *,
+    excluded: Collection[Path] = (),
+    faults: list[DataFileInvalid] | None = None,
+) -> Iterator[Path]:
     """Yield the visible files in a folder, then those in its subfolders, each sorted by name. Links are followed, but not in a circle.
 
+    Subfolders whose real paths are `excluded` are skipped.
+
     Raises:
-        DataFileInvalid: a folder cannot be listed.
+        DataFileInvalid: a folder cannot be listed. If there is a list of `faults`, the error is appended to it instead.
     """
     real = folder.resolve()
-    if any(outer.is_relative_to(real) for outer in above):
+    if any(outer.is_relative_to(real) for outer in above) or (above and real in excluded):
         return
     try:
         with os.scandir(folder) as entries:
@@ -47,7 +55,12 @@ def files_below(folder: Path, above: frozenset[Path] = frozenset()) -> Iterator[
         files = sorted(entry.name for entry in shown if entry.is_file())
         folders = sorted(entry.name for entry in shown if entry.is_dir())
     except OSError as error:
-        raise DataFileInvalid(f"{folder} cannot be read: {error.strerror or error}") from error
+        fault = DataFileInvalid(f"{folder} cannot be read: {error.strerror or error}")
+        if faults is None:
+            raise fault from error
+        if not isinstance(error, FileNotFoundError):  # else it was removed meanwhile
+            faults.append(fault)
+        return
     yield from (folder / name for name in files)
     for name in folders:
-        yield from files_below(folder / name, above | {real})
+        yield from files_below(folder / name, above | {real}, excluded=excluded, faults=faults)

@@ -28,13 +28,13 @@ ASCII: Final[dict[int, str]] = str.maketrans(
 
 def _forms(decimal: str, group: str) -> tuple[re.Pattern[str], re.Pattern[str]]:
     """Return patterns of numbers with this decimal mark: without thousands separators, and with them."""
-    plain = rf"(?:\d+(?:_\d+)*{decimal}?\d*|{decimal}\d+)(?:[eE][+-]?\d+)?"
+    plain = rf"(?:\d+(?:_\d+)*(?:{decimal}\d*)?|{decimal}\d+)(?:[eE][+-]?\d+)?"
     grouped = rf"[1-9]\d{{0,2}}([{group}' ])\d{{3}}(?:\1\d{{3}})*(?:{decimal}\d*)?"
     return re.compile(plain), re.compile(grouped)
 
 
 FORMS: Final[dict[Mark, tuple[re.Pattern[str], re.Pattern[str]]]] = {".": _forms(r"\.", ","), ",": _forms(",", r"\.")}
-NEGATIVE: Final = re.compile(r"-\s*(.+)|\((.+)\)|(.+)-")
+NEGATIVE: Final = re.compile(r"-\s*+(.+)|\((.+)\)|(.+)-")
 
 
 def number_in(cell: Cell, decimal: Mark) -> float | None:

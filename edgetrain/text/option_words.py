@@ -22,6 +22,12 @@ def option(name: str, value: str = "") -> str:
     return _WORDS.get()(name, value)
 
 
+def or_option(name: str, value: str, other: str) -> str:
+    """Return `, or --name value or other` for the end of a message; nothing where the words for the option are empty."""
+    words = option(name, value)
+    return words and f", or {words} or {other}"
+
+
 @contextmanager
 def worded(words: Words) -> Iterator[None]:
     """Use these words in the messages that are made in the block."""

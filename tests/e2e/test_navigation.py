@@ -15,6 +15,7 @@ def test_a_visitor_learns_what_this_is_and_keeps_the_link_over_the_sign_in(site:
     expect(page.page.get_by_role("list", name="What you can do").get_by_role("link")).to_have_text(
         ["Teach a model your handwriting"]
     )
+    assert not [url for url in page.watch.requests if "/console-" in url], "the console is loaded after sign-in"
     page.sign_in(site.person, PASSWORD)
     expect(page.page.get_by_role("table", name="Versions")).to_be_visible()
 
@@ -35,7 +36,6 @@ def test_the_first_screen_leads_to_what_a_user_may_do(site: Site, see: Open, rol
     cards = page.page.get_by_role("list", name="What you can do").get_by_role("link")
     expect(cards).to_have_count(len(tabs))
     assert [card.get_attribute("href") for card in cards.all()] == [link.get_attribute("href") for link in links.all()]
-    assert not [url for url in page.watch.requests if "/console-" in url], "the console is loaded when it is opened"
 
 
 def test_links_of_earlier_versions(site: Site, see: Open) -> None:

@@ -14,7 +14,8 @@ from playwright.sync_api import expect
 import edgetrain
 from edgetrain import keys, limits
 from edgetrain.contracts import FileEntry, Manifest, ServedPointer
-from edgetrain.errors import HubUnavailable
+from edgetrain.device.folders import Files
+from edgetrain.errors import HubUnavailable, UsageError
 from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_file, read_instances
 from edgetrain.tasks.builtin import objects
@@ -22,6 +23,7 @@ from tests.helpers.browser.page import overlap
 from tests.helpers.browser.predict_page import PredictPage
 from tests.helpers.browser.site import SCREENS
 from tests.helpers.browser.views import FOLDER, axe
+from tests.helpers.entrances import ask_device
 from tests.helpers.slow import slow_except
 
 VERSIONS = Path(__file__).parents[2] / "web" / "tests" / "golden" / "versions"
@@ -157,6 +159,89 @@ def test_arrays_and_pictures(phone, pictures, tmp_path, where):
         np.testing.assert_allclose(page.numbers(3), python(task, file), atol=tolerance)
     look_at(page, "picture")
     assert len(phone.sent) == (4 if where == "the service" else 0)
+
+
+def saved_files(folder):
+    """Write seeded tables and images as people save them. Yield each with its task, and what all entrances say if they refuse it."""
+    draws = np.random.default_rng(64)
+    rows = [
+        f"{heat:.3f};{'AB'[at % 2]};{at or 'None'};0{at + 1}.02.2024"
+        for at, heat in enumerate(draws.uniform(60, 90, 5))
+    ]
+    table = "\n".join(["Heat;Line;Age;Serviced", *(row.replace(".", ",", 1) for row in rows)])
+    for name, text, encoding, refusal in (
+        ("german", table, "utf-8-sig", None),
+        ("titled", f"Größen im Mai\r\n\r\n{table}\n# geprüft\n".replace(";B;", ";Süd;"), "windows-1252", None),
+        (
+            "moments",
+            "Heat,Line,Age,Serviced\n70,A,1.250,1706774400000\n71,average,,2024-02-01 06:00:00+00",
+            "utf-16",
+            None,
+        ),
+        (
+            "doubtful",
+            'Heat,Line,Age,Serviced\n70,A,"1,250",2024-02-01\n',
+            "utf-8",
+            "line 2: Age is '1,250', which may be 1.25 or 1250",
+        ),
+        (
+            "time",
+            "Heat,Line,Age,Serviced\n70,A,1,06:00\n",
+            "utf-8",
+            "line 2: Serviced is '06:00': expected a date with this time",
+        ),
+    ):
+        (folder / f"{name}.csv").write_bytes(text.encode(encoding))
+        yield "pumps", folder / f"{name}.csv", refusal
+    for name, pixels in (
+        ("deep.png", draws.integers(0, 1024, (30, 50), np.uint16)),
+        ("clear.png", draws.integers(0, 2, (30, 50, 4), np.uint8) * 255),
+        ("stray.jpg", draws.integers(0, 255, (32, 48), np.uint8)),
+    ):
+        Image.fromarray(pixels).save(file := folder / name)
+        file.write_bytes(file.read_bytes().replace(b"\xff\xdb", b"\0\xff\xdb", name == "stray.jpg"))
+        yield "shades", file, None
+
+
+def test_one_table_of_files_gets_equal_answers_by_every_entrance(site, phone, watch, tmp_path):
+    watch.expect("400")
+    token = site.api.token_of(site.api.new_client("edgetrain/predict"))
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/octet-stream"}
+    for task, file, refusal in saved_files(tmp_path):
+        reply = site.api.request("POST", f"/predictions?task={task}", data=file.read_bytes(), headers=headers).json()
+        lines, messages = ask_device(Predictor(VERSIONS / task), Files(file, is_watched=False))
+        if refusal is None:
+            wanted = edgetrain.predict(VERSIONS / task, file).values
+            for answers in (reply["predictions"], lines):
+                np.testing.assert_allclose([[*one["probabilities"].values()] for one in answers], wanted, atol=1e-6)
+        else:
+            with pytest.raises(UsageError, match=refusal):
+                edgetrain.predict(VERSIONS / task, file)
+            assert (refusal in reply["error"]["message"], refusal in messages[0], lines) == (True, True, [])
+        page = phone(task)
+        for where in PLACES:
+            page.run_on(where)
+            page.choose(file)
+            if refusal is None:
+                page.answered(f"{file.name} answered by version 1 on {where}")
+                np.testing.assert_allclose(page.numbers(3), wanted, atol=1e-5, err_msg=f"{file.name} on {where}")
+            else:
+                expect(page.page.get_by_role("alert").filter(has_text=refusal)).to_be_visible()
+
+
+@pytest.mark.parametrize("where", slow_except(PLACES, "the service"))
+def test_the_menus_say_how_rows_are_written(phone, watch, where):
+    watch.expect("400")
+    page = phone("pumps")
+    page.run_on(where)
+    page.type({**ROW, "Age": "1,250", "Serviced": "02/13/2024"})
+    expect(page.field("Age")).to_have_accessible_description(re.compile("or a choice of the decimal mark"))
+    page.field("Decimal mark").select_option("comma")
+    page.field("Order of dates").select_option("month-first")
+    page.answered(f"on {where}")
+    np.testing.assert_allclose(
+        page.numbers(3), python("pumps", [{**ROW, "Age": 1.25, "Serviced": "2024-02-13"}]), atol=1e-5
+    )
 
 
 @pytest.mark.slow

@@ -132,7 +132,7 @@ def _detected(picture: bytes, wishes: Wishes, predictor: Predictor) -> dict[str,
 
 
 def _predicted(body: bytes, media_type: str, wishes: Wishes, predictor: Predictor) -> Response:
-    inputs = read_body(predictor, body, media_type)
+    inputs = read_body(predictor, body, media_type, wishes.reading, wishes.separator)
     answers = predictor.predict(inputs, min_score=wishes.min_score, max_detections=wishes.max_detections)
     reply = _json(200, answers.reply())
     if len(reply.data) > limits.PREDICTION_BYTES:

@@ -4,17 +4,25 @@ import base64
 import binascii
 import json
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from werkzeug.wrappers import Request
 
 from edgetrain import keys, limits
+from edgetrain.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
 
 PICTURES: Final = frozenset({"image/jpeg", "image/png", "application/x-image"})
 JSON: Final = "application/json"
 ATTRIBUTES: Final = "X-Amzn-SageMaker-Custom-Attributes"
-NAMES: Final = ("task", "format", "test", "min_score", "max_detections")
+#: Attributes that take one of a few words.
+CHOICES: Final = {
+    "format": ["detections"],
+    "date_order": ["day-first", "month-first"],
+    "decimal_mark": ["point", "comma"],
+    "separator": ["semicolon"],
+}
+NAMES: Final = ("task", "test", "min_score", "max_detections", *CHOICES)
 LAST_VERSION: Final = 999_999
 NUMBER: Final = re.compile(r"\d+(?:\.\d+)?|\.\d+")
 
@@ -38,6 +46,9 @@ class Wishes:
     as_detections: bool = False
     #: The version to test, instead of answering.
     test: int | None = None
+    #: How rows are written, and the separator of the file that rows in JSON come from.
+    reading: Reading = field(default_factory=Reading)
+    separator: str | None = None
 
 
 def read_pictures(request: Request) -> tuple[list[bytes], bool]:
@@ -108,14 +119,19 @@ def read_wishes(attributes: str) -> Wishes:
         values[name] = value
     if "task" in values and not keys.is_id(values["task"]):
         raise Refused(400, "invalid_attribute", "task is invalid: expected 1 to 64 letters, digits, - and _")
-    if values.get("format", "detections") != "detections":
-        raise Refused(400, "invalid_attribute", f"format is {values['format']!r}: expected detections")
+    for name, choices in CHOICES.items():
+        if values.get(name, choices[0]) not in choices:
+            raise Refused(400, "invalid_attribute", f"{name} is {values[name]!r}: expected {' or '.join(choices)}")
     return Wishes(
         min_score=_score(values.get("min_score")),
         max_detections=_count("max_detections", values.get("max_detections"), limits.MAX_DETECTIONS),
         task=values.get("task"),
         as_detections="format" in values,
         test=_count("test", values.get("test"), LAST_VERSION),
+        reading=Reading(
+            day_first=DATE_ORDERS.get(values.get("date_order")), decimal=DECIMAL_MARKS.get(values.get("decimal_mark"))
+        ),
+        separator=";" if "separator" in values else None,
     )
 
 

@@ -21,5 +21,11 @@ test.each([
 });
 
 test("refuses a blank image", () => {
-  expect(() => drawCharacter(imageOf((x) => x === 3, 200, 220), [8, 8, 1], [0, 1])).toThrow();
+  expect(() =>
+    drawCharacter(
+      imageOf((x) => x === 3, 200, 220),
+      [8, 8, 1],
+      [0, 1],
+    ),
+  ).toThrow();
 });

@@ -63,8 +63,16 @@ test.each([
 });
 
 test.each<[Partial<Rollout>, string[], string]>([
-  [{}, ["served", "rolled out", "rolled out"], "version 3: offered to 10\u00a0% of the devices (20 at the roll-out), and the others get version 2"],
-  [{ percent: 100 }, ["served", "", "rolled out"], "version 3: offered to 100\u00a0% of the devices (20 at the roll-out)"],
+  [
+    {},
+    ["served", "rolled out", "rolled out"],
+    "version 3: offered to 10\u00a0% of the devices (20 at the roll-out), and the others get version 2",
+  ],
+  [
+    { percent: 100 },
+    ["served", "", "rolled out"],
+    "version 3: offered to 100\u00a0% of the devices (20 at the roll-out)",
+  ],
   [
     { percent: 100, state: "HALTED" },
     ["served", "rolled out", ""],

@@ -73,7 +73,8 @@ test("a model has to give the answer of its self-test", () => {
 describe("files", () => {
   test("a cell that a spreadsheet would run stays text, and a number stays a number", () => {
     const row = ["=1+1", "+A1", "-2+3", "@SUM(A1)", " =1", "-2.5", "-", "a;=1", 'say "hi"', -0.5];
-    expect(writeCsv([row], ",")).toBe(`\ufeff'=1+1,'+A1,'-2+3,'@SUM(A1),' =1,-2.5,-,"a;=1","say ""hi""",-0.5\r\n`);
+    expect(writeCsv([row], ",")).toBe(`\ufeff'=1+1,'+A1,'-2+3,'@SUM(A1),' =1,-2.5,-,"a;'=1","say ""hi""",-0.5\r\n`);
+    expect(writeCsv([["\x1b[2J\t=1\n=2"]], ",")).toBe("\ufeff\\x1b[2J\\t=1\\n=2\r\n");
   });
 
   test("the answers follow their rows, with the file's separator", () => {
@@ -102,20 +103,23 @@ describe("the service", () => {
     );
 
   function ask(input: Input, reply: (instances: unknown[], count: number) => Response, task = TASK) {
-    const sent: unknown[][] = [];
-    const fetching: typeof fetch = async (_, request) => {
+    const [sent, urls] = [[] as unknown[][], new Set<string>()];
+    const fetching: typeof fetch = async (url, request) => {
+      urls.add(String(url));
       expect(String(request?.body).length).toBeLessThanOrEqual(PREDICTION_BYTES);
       sent.push(JSON.parse(String(request?.body)).instances);
       return reply(sent.at(-1) ?? [], sent.length);
     };
     const api = new Api("/api", { accessToken: async () => "token", forget: () => undefined }, fetching, () => true);
-    return { sent, outcome: askService(api, task)(input, () => undefined, new AbortController().signal) };
+    return { sent, urls, outcome: askService(api, task)(input, () => undefined, new AbortController().signal) };
   }
 
-  test("gets a file in parts, with the decimal mark of the whole file and only the model's columns", async () => {
-    const { sent, outcome } = ask(readCsv("Name;A\nAda;1.234\nBo;NA\nCy;2,5\n", ["A"]), (rows) => answer(rows));
+  test("gets a file in parts, with what is known about its notation and only the model's columns", async () => {
+    const table = readCsv("Name;A\nAda;1.234\nBo;NA\nCy;2,5\n", ["A"]);
+    const { sent, urls, outcome } = ask({ ...table, notation: { decimal_mark: "comma" } }, (rows) => answer(rows));
     expect(await outcome).toMatchObject({ answers: { length: 3 }, notes: ["Gaps are filled"], version: "3" });
-    expect(sent).toEqual([[{ A: 1234 }, { A: null }], [{ A: 2.5 }]]);
+    expect(sent).toEqual([[{ A: "1.234" }, { A: "NA" }], [{ A: "2,5" }]]);
+    expect([...urls]).toEqual(["/api/predictions?task=t&decimal_mark=comma&separator=semicolon"]);
   });
 
   test("gets no more bytes at once than it takes", async () => {

@@ -42,7 +42,10 @@ def make_predictions(endpoints: Endpoints, request: Request) -> Response:
     kind = _media_type(request)
     if not body:
         raise RequestRefused("the body is empty: expected JSON, a CSV file or an image", code="input_invalid")
-    reply = endpoints.predict(query.task, body, kind, min_score=query.min_score, max_detections=query.max_detections)
+    notation = query.model_dump(include={"date_order", "decimal_mark", "separator"}, exclude_none=True)
+    reply = endpoints.predict(
+        query.task, body, kind, min_score=query.min_score, max_detections=query.max_detections, notation=notation
+    )
     version = {} if reply.version is None else {MODEL_VERSION: reply.version}
     return Response(200, reply.body, {"Cache-Control": NO_STORE, **version})
 

@@ -1,6 +1,6 @@
 """The query, the request and the responses of the routes for predictions."""
 
-from typing import Any
+from typing import Any, Literal
 
 from pydantic import Field
 
@@ -18,6 +18,16 @@ class PredictionQuery(Contract):
     min_score: float | None = Field(default=None, ge=0, le=1, description="Only for detectors: minimum score")
     max_detections: int | None = Field(
         default=None, ge=1, le=limits.MAX_DETECTIONS, description="Only for detectors: maximum number in an image"
+    )
+    date_order: Literal["day-first", "month-first"] | None = Field(
+        default=None, description="Only for rows: the meaning of 01/02/2024, in place of the task's"
+    )
+    decimal_mark: Literal["point", "comma"] | None = Field(
+        default=None, description="Only for rows: the meaning of 1.250 in text, in place of the task's"
+    )
+    separator: Literal["semicolon"] | None = Field(
+        default=None,
+        description="Only for rows in JSON: their texts are the cells of a file with semicolons, and are read alike",
     )
 
 

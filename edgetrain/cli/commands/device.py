@@ -12,9 +12,11 @@ from edgetrain.cli import console
 from edgetrain.cli.display import scores
 from edgetrain.cli.groups import new_group
 from edgetrain.cli.interrupts import signals_call, signals_interrupt
+from edgetrain.cli.option_tables import with_notation_options
 from edgetrain.cli.options import Cores
 from edgetrain.device.conditions import Condition
 from edgetrain.errors import UsageError
+from edgetrain.sdk.data.options import DataOptions
 
 if TYPE_CHECKING:
     from io import BufferedIOBase
@@ -117,6 +119,7 @@ def enrol(
 
 
 @group.command()
+@with_notation_options
 def run(
     *,
     task: Annotated[str, typer.Option("--task", help="The task whose model to run.")] = "objects",
@@ -218,6 +221,7 @@ def run(
     allow_code: AllowCode = None,
     policy: Policy = None,
     no_metrics: NoMetrics = False,
+    options: DataOptions,
 ) -> None:
     """Run the newest model version, and print a line of JSON for each row, array or image. Continues to work offline."""
     from edgetrain.device.background import Background
@@ -227,6 +231,7 @@ def run(
     from edgetrain.device.running import Pauses, Runner
     from edgetrain.device.sources import source_of
     from edgetrain.device.starting import open_device, open_training
+    from edgetrain.sdk.data.sources import reading_of
 
     if delegate is not None and model is None:
         raise UsageError(
@@ -243,6 +248,8 @@ def run(
         own=home / "tasks" / task,
         stream=_standard_input,
         say=say,
+        reading=reading_of(options),
+        excluded=[home, *([] if keep is None else [keep.expanduser()])],
     )
     kept = KeepOptions.of(keep, keep_mb, camera or input_)
     allowed = _Allowed(policy, mask_keeper, max_epsilon, delta, allow_code, no_metrics)

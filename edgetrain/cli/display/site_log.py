@@ -44,11 +44,16 @@ def show_check(checked: "SiteCheckDocument") -> None:
 
 
 def _words_of(said: "SiteColumns") -> list[str]:
-    """Return a line for each column with words or a unit, and one for the other columns of each kind."""
+    """Return a line for each column with words, a unit or a notation, and one for the other columns of each kind."""
     lines, plain = [], defaultdict[str, list[str]](list)
     for column in said.columns:
-        if column.words or column.unit:
-            told = [*map(repr, column.words), *[f"the unit {column.unit!r}"] * bool(column.unit)]
+        notation = {
+            "unit": column.unit,
+            "zone": None if column.zone == "local" else column.zone,
+            "decimal mark": column.decimal,
+            "thousands mark": column.thousands,
+        }
+        if told := [*map(repr, column.words), *(f"the {name} {value!r}" for name, value in notation.items() if value)]:
             lines.append(f"the column {column.name!r} with {', '.join(told)}")
         else:
             plain[KINDS.get(column.kind, f"with {column.kind}")].append(repr(column.name))

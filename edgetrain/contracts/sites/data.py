@@ -50,6 +50,9 @@ class SiteData(Contract):
     missing: Texts = Field(default=(), description="Further texts that stand for a gap in a table, such as -999.")
     totals: Literal["skip", "keep"] | None = optional("What to do with a last row that may be a total.")
     date_order: Literal["day-first", "month-first"] | None = optional("The meaning of 01/02/2024. Default: the task's.")
+    decimal_mark: Literal["point", "comma"] | None = optional(
+        "The meaning of 1.250. Default: what the other numbers show."
+    )
     ignore_column: Texts = Field(default=(), description="Columns that are neither used nor described.")
     describe_anyway: Texts = Field(
         default=(), description="Columns that are described although they look like names or identifiers."

@@ -23,12 +23,15 @@ Words = Annotated[tuple[Word, ...], Field(max_length=MOST_WORDS)]
 SiteKind = Literal["numbers", "codes", "words", "dates", "other", "empty"]
 ColumnKind = Literal[SiteKind, "mixed"]
 DatePart = Literal["hour", "weekday", "season", "year"]
+Zone = Annotated[str, Field(pattern=r"^(local|[-+]([01][0-9]|2[0-3]):[0-5][0-9])$")]
+Mark = Literal[".", ","]
 
 
 class SiteColumn(Contract):
     """A column at one site. `words` are those words or codes that at least `min_group` of its rows have.
 
     `unit` is text around its numbers. Dates have the `parts` that may be inputs, and `day_first` if they are written like 01/02/2024.
+    `zone`, `decimal` and `thousands` are those of `edgetrain.tables`.
     """
 
     name: Word
@@ -37,6 +40,9 @@ class SiteColumn(Contract):
     unit: str = Field(default="", max_length=LONGEST_WORD)
     parts: tuple[DatePart, ...] = Field(default=(), max_length=4)
     day_first: bool | None = optional()
+    zone: Zone | None = optional()
+    decimal: Mark | None = optional()
+    thousands: Mark | None = optional()
 
 
 class SiteColumns(Contract):
@@ -99,6 +105,7 @@ class ColumnDescription(Contract):
 
     `deviation` divides by the count. Dates are measured in calendar years. `words` has the rows of each word or code, the most frequent
     first; a site does not count a word that is rare there. `bins` count the numbers below, between and above the `edges`.
+    `day_first` and `month_first` say that some site writes its dates so; `zone` and the marks are those that the sites agree on.
     """
 
     name: str
@@ -115,6 +122,10 @@ class ColumnDescription(Contract):
     unit: str = ""
     parts: tuple[DatePart, ...] = ()
     day_first: bool = False
+    month_first: bool | None = optional()
+    zone: Zone | None = optional()
+    decimal: Mark | None = optional()
+    thousands: Mark | None = optional()
 
 
 class Description(Contract):

@@ -30,6 +30,9 @@ from edgetrain.text.remarks import Remarks
 #: The most images that are decoded concurrently: Pillow releases Python's lock meanwhile.
 THREADS: Final = 4
 BEYOND: Final = "Skipped all objects of an image except the {most} largest"
+BELOW_A_PIXEL: Final = (
+    "Objects that are smaller than a pixel at the model's {width} x {height}, so cut such images into tiles"
+)
 #: The kind of generated images, and the field of a description that has the model's name.
 GENERATED: Final = "generated"
 MODEL: Final = "model"
@@ -156,12 +159,16 @@ class PictureSource(ClientSource):
     def __iter__(self) -> Iterator[ClientPart]:
         """Yield the parts, client by client. Images are decoded when a part's `x` is read."""
         remarks, most = Remarks(), self._task.y[0].shape[0]
-        has_pictures = False
+        has_pictures, (height, width) = False, self._task.x.shape[:2]
         for client, pictures, (training, validation, test) in self._by_client():
             has_pictures = True
             for picture in pictures:
                 if len(picture.boxes) > most:
                     remarks.add(BEYOND.format(most=most), picture.name, len(picture.boxes) - most)
+                if tiny := sum(
+                    box.width * width < picture.width or box.height * height < picture.height for box in picture.boxes
+                ):
+                    remarks.add(BELOW_A_PIXEL.format(width=width, height=height), picture.name, tiny)
             self._check_size(client, len(training))
             for chosen in filter(None, (training, validation, test)):
                 objects = np.stack(

@@ -38,7 +38,7 @@ DEEP: Final = (
 
 
 class ClassFolders(ClientSource):
-    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_levels`). A folder's name is their class."""
+    """Images scaled to a task's input, with pixels from 0 to 255 (but see `read_pixels`). A folder's name is their class."""
 
     kind: ClassVar[str] = "pictures"
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from statistics import median_low
 from typing import Final
 
-from edgetrain.detection.pictures import read_levels, read_own_header
+from edgetrain.detection.pictures import read_own_header, read_pixels
 from edgetrain.errors import DataFileInvalid, PictureInvalid
 
 USUAL_PIXELS: Final = (0.0, 255.0)
@@ -15,7 +15,7 @@ USUAL_PIXELS: Final = (0.0, 255.0)
 
 @dataclass(frozen=True)
 class ImageSurvey:
-    """`side` is the median of the images' longer sides. `deep` are the images with more than 8 bits (`read_levels`), of `count` in all."""
+    """`side` is the median of the images' longer sides. `deep` are the images with more than 8 bits (`read_pixels`), of `count` in all."""
 
     side: int
     deep: tuple[Path, ...]
@@ -30,8 +30,8 @@ class ImageSurvey:
         ends = {*USUAL_PIXELS} if len(self.deep) < self.count else set()
         for path in self.deep:
             with naming_the_image(path):
-                levels = read_levels(path)
-            ends |= {*USUAL_PIXELS} if levels is None else {float(levels.min()), float(levels.max())}
+                levels = read_pixels(path)
+            ends |= {float(levels.min()), float(levels.max())}
         return (min(ends), max(ends)) if len(ends) > 1 else USUAL_PIXELS
 
 

@@ -26,8 +26,9 @@ from edgetrain.datasets.tabular.survey import MOST_WHOLE, Learned, TableSurvey, 
 from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated.sums.wide_sums import numbers_in
 from edgetrain.tables.columns import TREND, Category, Column, Date, Number
-from edgetrain.tables.dates import START
+from edgetrain.tables.dates import START, choose_zone, parse_zone
 from edgetrain.tables.labels import label_among
+from edgetrain.tables.marks import WrittenMarks
 from edgetrain.tables.survey import ROUNDING, ColumnSurvey, Spread
 from edgetrain.text.answers import one_spelling
 from edgetrain.text.classes import listed, plain
@@ -148,6 +149,11 @@ def _merged(own: Sequence[SiteColumn]) -> ColumnDescription:
     kind = _kind({column.kind for column in own}, len(words))
     units = {column.unit for column in telling}
     kind = "mixed" if len(units) > 1 else kind
+    decimal, thousands = WrittenMarks(
+        {column.decimal for column in telling if column.decimal},
+        {column.thousands for column in telling if column.thousands},
+        has_semicolons=True,  # a site names a decimal point only then
+    ).stored
     return ColumnDescription(
         name=own[0].name,
         kind=kind,
@@ -158,7 +164,18 @@ def _merged(own: Sequence[SiteColumn]) -> ColumnDescription:
         unit=units.pop() if len(units) == 1 else "",
         parts=[part for part in get_args(DatePart) if any(part in column.parts for column in telling)],
         day_first=any(column.day_first for column in telling),
+        month_first=any(column.day_first is False for column in telling) or None,
+        zone=_common_zone({column.zone for column in telling}),
+        decimal=decimal,
+        thousands=thousands,
     )
+
+
+def _common_zone(zones: set[str | None]) -> str | None:
+    """Return the zone that an import would choose for the times of sites with these zones."""
+    if not zones or None in zones:
+        return None
+    return choose_zone(offset for offset in map(parse_zone, zones) if offset is not None)
 
 
 def _kind(kinds: set[ColumnKind], words: int) -> ColumnKind:
@@ -327,11 +344,12 @@ def _proposal(column: ColumnDescription, sites: int) -> Column | str:
         return Category(column.name, sorted(column.words, key=plain), column.gaps > 0)
     spread = _spread(column)
     if column.kind != "dates":
-        return Number(column.name, *spread.scale, column.gaps > 0, column.unit)
+        return Number(column.name, *spread.scale, column.gaps > 0, column.unit, column.decimal, column.thousands)
     spread.mean -= START.year
     mean, deviation = spread.scale if TREND in column.parts else (0.0, 1.0)
+    day_first = None if column.day_first == bool(column.month_first) else column.day_first
     return (
-        Date(column.name, [*column.parts], mean, deviation, column.day_first, column.gaps > 0)
+        Date(column.name, [*column.parts], mean, deviation, day_first, column.gaps > 0, column.zone)
         if column.parts
         else UNUSED["other"]
     )

@@ -22,8 +22,8 @@ from edgetrain.text.remarks import Remarks
 class TableOptions:
     """How tables are read, and what their columns are. Rows go to the clients of `client_column`, or are divided among `clients`.
 
-    The division is even, or by Dirichlet's `alpha`. `day_first` is the order of dates, for a new task. With an `owner`, all tables below a
-    folder are this client's, and `person_column` may say whose each row is.
+    The division is even, or by Dirichlet's `alpha`. With an `owner`, all tables below a folder are this client's, and `person_column` may
+    say whose each row is.
     """
 
     reading: Reading = field(default_factory=Reading)
@@ -33,7 +33,6 @@ class TableOptions:
     alpha: float | None = None
     ignored: tuple[str, ...] = ()
     kept: tuple[str, ...] = ()
-    day_first: bool | None = None
     owner: str | None = None
     person_column: str | None = None
 
@@ -85,9 +84,7 @@ class Tables:
         has_others = any(path.suffix.lower() != ".txt" for path in files.values())
         for client in (*files, *self._frames):
             if client in self._frames:
-                table = replace(
-                    table_of_frame(client, self._frames[client]), missing={text.lower() for text in reading.missing}
-                )
+                table = reading.applied_to(table_of_frame(client, self._frames[client]))
             elif _is_prose(files[client], reading, has_others=has_others):
                 remarks.name("Skipped, because they are not tables", files[client].name)
                 continue

@@ -43,9 +43,18 @@ def table_of(where: str, named: Any, missing: Collection[str] = ()) -> Table:
                 raise DataFileInvalid(
                     f"{where}: {name} has the shape {list(array.shape)}: expected columns of one length, with a value for each row"
                 )
-        columns = [array.ravel().astype(np.float64 if array.dtype.kind in "fiu" else object) for array in arrays]
+        columns = [_cells_of(array, values) for array, values in zip(arrays, named.values(), strict=True)]
         table = Table(where, where, tuple(names_of(named)), columns, np.arange(rows))
     return replace(table, missing={text.lower() for text in missing})
+
+
+def _cells_of(array: npt.NDArray[Any], values: Any) -> npt.NDArray[Any]:
+    """Return a column's cells: floats, or Python's own values. `array` is what NumPy has made of the `values`."""
+    if array.dtype.kind == "M":
+        array = array.astype("datetime64[us]")  # finer ones would become numbers
+    elif array.dtype.kind == "U" and isinstance(values, list | tuple):
+        array = np.array(values, object)  # the numbers among them have become text
+    return array.ravel().astype(np.float64 if array.dtype.kind in "fiu" else object)
 
 
 def split_frame(where: str, frame: Any, label_column: str | Sequence[str]) -> tuple[Any, Any]:

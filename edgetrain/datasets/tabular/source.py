@@ -22,7 +22,7 @@ from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.runtime.examples import expected_number, first_outside
 from edgetrain.tables.cells import Array, distinct, text_of
-from edgetrain.tables.columns import Columns, Number
+from edgetrain.tables.columns import Columns, Date, Number
 from edgetrain.tables.examples import Form, note_unused
 from edgetrain.tables.inputs import EXACT, plain_inputs
 from edgetrain.tables.persons import Persons, person_keys
@@ -63,12 +63,10 @@ class TableSource(ClientSource):
 
     def description(self) -> Mapping[str, Any]:
         """Return the tables by hash, and the options that were given."""
-        options = {
-            **asdict(self._tables.options.reading),
-            **asdict(self._tables.options),
-            "reading": None,
-            "day_first": None,
-        }
+        options = {**asdict(self._tables.options.reading), **asdict(self._tables.options), "reading": None}
+        columns = self._form.columns.columns if self._form.columns else ()
+        if all(column.day_first == options["day_first"] for column in columns if isinstance(column, Date)):
+            del options["day_first"]  # it changes nothing
         given = {name: value for name, value in options.items() if value not in (None, (), {})}
         label = {"label_column": self._form.learned[0]} if len(self._form.learned) == 1 else {}
         order = {"columns": [*self.inputs[0].names]} if self._first and not self._form.columns else {}

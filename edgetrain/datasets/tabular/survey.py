@@ -64,7 +64,7 @@ def survey_tables(tables: Tables, learned: Learned | None = None) -> TableSurvey
             )
             labels.name = table.names[place]
             inputs = [at for at in places if at != place and table.names[at]]
-            surveys = [ColumnSurvey(table.names[at], at in kept, options.day_first) for at in inputs]
+            surveys = [ColumnSurvey(table.names[at], at in kept) for at in inputs]
             left_out = {
                 table.called(at): "it has no name"
                 for at in places

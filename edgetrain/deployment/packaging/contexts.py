@@ -30,7 +30,7 @@ SERVING_CONTEXT: Final = (
             "runtime": "detector examples frozen_model label_arrays",
             "stores": "base failures s3",
             "support": "control_groups cores installation pieces systems",
-            "tables": "cells columns dates examples headers labels reading renaming sheets table totals",
+            "tables": "cells columns dates examples headers labels marks reading renaming sheets table totals values",
             "text": "answers classes code_pages decoding json_faults json_text numbers option_words printable remarks values",
         }.items()
         for module in ("__init__", *modules.split())

@@ -1,6 +1,8 @@
 """A trainer's optional `read`: its signature, and what it may return (docs/own_trainer.md#read-your-own-files)."""
 
 from collections.abc import Callable, Mapping, Sequence, Sized
+from itertools import islice
+from numbers import Number
 from typing import Any, Final
 
 from edgetrain.runtime.own_data import OwnData, Reading
@@ -12,6 +14,8 @@ SPLIT: Final = "split"
 OFFERED: Final = (SPLIT, "client", "client_number", "client_count")
 #: A tuple or a dict of at most this many collections has the columns or the splits of the data, not their examples.
 MOST_COLUMNS: Final = 8
+#: The items that show what a collection has.
+LOOKED_AT: Final = 20
 
 
 def read_parameters(read: Callable[..., Any]) -> tuple[str, ...]:
@@ -73,7 +77,7 @@ def call_read(read: Callable[..., Any], reading: Reading) -> Sized:
 
 
 def _has_columns(returned: Sized) -> bool:
-    """Return whether an object is like `(x, y)`. A short list may have examples, unless its arrays differ in their number of axes."""
+    """Return whether an object is like `(x, y)`. A short list may have examples, unless its members differ in what they hold."""
     if not isinstance(returned, list | tuple | Mapping) or not returned:
         return False
     members = returned.values() if isinstance(returned, Mapping) else returned
@@ -84,7 +88,24 @@ def _has_columns(returned: Sized) -> bool:
     if not isinstance(returned, list):
         return True
     shapes = [tuple(getattr(member, "shape", ())) for member in members]
-    return all(shapes) and len({shape[0] for shape in shapes}) == 1 and len({len(shape) for shape in shapes}) > 1
+    if all(shapes):
+        return len({shape[0] for shape in shapes}) == 1 and len({len(shape) for shape in shapes}) > 1
+    return len({*map(len, returned)}) == 1 and len(returned[0]) > 1 and _are_unlike_columns(returned)
+
+
+def _are_unlike_columns(members: list[Any]) -> bool:
+    """Return whether each list or array has items of one kind, and not all have the same. Examples would be like each other."""
+    if not all(isinstance(member, list | tuple) or hasattr(member, "shape") for member in members):
+        return False
+    kinds = [{*map(_kind_of, islice(member, LOOKED_AT))} for member in members]
+    return all(len(own) == 1 for own in kinds) and len(set().union(*kinds)) > 1
+
+
+def _kind_of(item: object) -> str:
+    """Return whether an item is a number, a collection, or else its type's name."""
+    if _is_collection(item):
+        return "collection"
+    return "number" if isinstance(item, Number) or getattr(item, "ndim", None) == 0 else type(item).__name__
 
 
 def _is_table(returned: Mapping[Any, Any]) -> bool:

@@ -21,7 +21,7 @@ BELONGING: Final = {
     "leaf": set[str](),
     "npz": {"test_share", "test_last", "public_test"},
     "csv": {"test_share", "test_last", "label_column", "learn", "encoding", "clients", "alpha", "client_column"}
-    | {"ignore_column", "keep_column", "missing", "header", "no_header", "totals", "date_order"}
+    | {"ignore_column", "keep_column", "missing", "header", "no_header", "totals", "date_order", "decimal_mark"}
     | {"public_test", "classes", "bounds", "categories", "statistics_epsilon"},
     "generate_writers": {"test_share"},
     "coco": {"images", "test_share", "clients", "classes"},
@@ -31,10 +31,11 @@ BELONGING: Final = {
     "generate": set[str](),
     "images": {"test_share", "clients", "classes"},
 }
-#: Options that say how the file of a table is read.
-READING: Final = ("encoding", "header", "no_header", "missing", "totals")
+#: Options that say how the cells of a table are written, and how its file is read.
+NOTATION: Final = ("encoding", "missing", "date_order", "decimal_mark")
+READING: Final = (*NOTATION, "header", "no_header", "totals")
 #: Options that name labelled files, and say how they are read for an existing model.
-MEASURING: Final = (*("csv", "npz", "leaf", "images", "coco", "voc", "yolo"), "label_column", "date_order", *READING)
+MEASURING: Final = (*("csv", "npz", "leaf", "images", "coco", "voc", "yolo"), "label_column", *READING)
 #: Options whose values are paths.
 PATHS: Final = ("csv", "npz", "leaf", "images", "coco", "voc", "yolo", "public_test")
 OF_THE_TASKS_OWN: Final = {"clients", "alpha"}
@@ -68,6 +69,13 @@ class DateOrder(StrEnum):
 
     DAY_FIRST = "day-first"
     MONTH_FIRST = "month-first"
+
+
+class DecimalMark(StrEnum):
+    """The mark before a number's fraction."""
+
+    POINT = "point"
+    COMMA = "comma"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -166,7 +174,15 @@ class DataOptions:
     ] = None
     date_order: Annotated[
         DateOrder | Literal["day-first", "month-first"] | None,
-        Option(TABLES, "For a new task: the meaning of 01/02/2024, if no other date shows it."),
+        Option(
+            TABLES, "The meaning of 01/02/2024 (default: that of the task, or what the other dates of an import show)."
+        ),
+    ] = None
+    decimal_mark: Annotated[
+        DecimalMark | Literal["point", "comma"] | None,
+        Option(
+            TABLES, "The meaning of 1.250 (default: that of the task, or what the other numbers of an import show)."
+        ),
     ] = None
     encoding: Annotated[
         str | None,

@@ -153,24 +153,26 @@ def tables_of(options: "DataOptions", frames: Mapping[str, Any] | None = None) -
 def _table_options(options: "DataOptions") -> "TableOptions":
     from edgetrain.datasets.tabular.files import TableOptions
 
-    day_first = (
-        None
-        if options.date_order is None
-        else _chosen("date_order", options.date_order, ("day-first", "month-first")) == "day-first"
-    )
     columns = options.label_column, options.client_column, options.clients, options.alpha
-    return TableOptions(
-        reading_of(options), *columns, _several(options.ignore_column), _several(options.keep_column), day_first
-    )
+    return TableOptions(reading_of(options), *columns, _several(options.ignore_column), _several(options.keep_column))
 
 
 def reading_of(options: "DataOptions") -> "Reading":
     """Return what the options say about the files of tables."""
-    from edgetrain.tables.reading import Reading
+    from edgetrain.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
 
     header = False if options.no_header else options.header or None
     totals = None if options.totals is None else _chosen("totals", options.totals, ("skip", "keep"))
-    return Reading(encoding=options.encoding, header=header, totals=totals, missing=_several(options.missing))
+    order = options.date_order and _chosen("date_order", options.date_order, ("day-first", "month-first"))
+    mark = options.decimal_mark and _chosen("decimal_mark", options.decimal_mark, ("point", "comma"))
+    return Reading(
+        encoding=options.encoding,
+        header=header,
+        totals=totals,
+        missing=_several(options.missing),
+        day_first=DATE_ORDERS.get(order),
+        decimal=DECIMAL_MARKS.get(mark),
+    )
 
 
 def _chosen(name: str, value: str, choices: Sequence[str]) -> Any:

@@ -28,7 +28,6 @@ from edgetrain.stores.base import ObjectStore, find_record
 from edgetrain.stores.central.endpoints import SageMakerEndpoints, not_promoted
 from edgetrain.tables.examples import Form
 from edgetrain.tasks.builtin import objects
-from edgetrain.text.option_words import as_flag
 
 #: Versions with which an input is tried, if promotions happen while it is sent.
 ATTEMPTS: Final = 3
@@ -63,7 +62,7 @@ def predict_at_endpoint(models: ObjectStore, endpoints: SageMakerEndpoints, task
         interface = served_interface(spec, version, models.get).model_copy(update={"task": task})
         form = Form.of_spec(spec)[0] if isinstance(spec, TaskSpec) and TABLE_COLUMNS in spec.preprocessing else None
         parts = inputs_of(interface, form, data)
-        examples = [encoded(interface, form, part.inputs, as_flag) for part in parts.parts]
+        examples = [encoded(interface, form, part.inputs, parts.words) for part in parts.parts]
         try:
             return joined(parts, [_answers(endpoints, interface, version, one) for one in examples], version)
         except _OtherVersion as other:

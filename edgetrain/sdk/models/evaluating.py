@@ -128,7 +128,7 @@ def _measure_program(program: Program, read_weights: Callable[[], bytes], data: 
 def _read_examples(spec: TaskSpec, data: str | Path | DataOptions) -> tuple[Array, Array, list[str]]:
     """Return the examples, encoded as the version's training data were, with their labels and the reader's notes."""
     folder = _open(data)
-    source = folder.source(described_task(spec, folder.options.tables.day_first).changed(validation_share=0.0))
+    source = folder.source(described_task(spec).changed(validation_share=0.0))
     parts = [part for part in source if len(part.y)]
     if not parts:
         raise DataFileInvalid(

@@ -11,6 +11,7 @@ import numpy as np
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.datasets.tabular.frames import array_of, is_frame, is_named, table_of
 from edgetrain.errors import UsageError
+from edgetrain.prediction.images import Photograph
 from edgetrain.prediction.predictor import Inputs
 from edgetrain.prediction.reading import (
     ARRAY_ENDINGS,
@@ -20,7 +21,7 @@ from edgetrain.prediction.reading import (
     instances_of,
     is_picture_file,
 )
-from edgetrain.prediction.refusals import expected, not_taken, taken_in_words
+from edgetrain.prediction.refusals import expected, in_memory, not_taken, taken_in_words
 from edgetrain.sdk.data.options import READING, DataOptions
 from edgetrain.sdk.data.sources import reading_of
 from edgetrain.tables.examples import Form
@@ -29,7 +30,7 @@ from edgetrain.tables.sheets import ENDINGS
 from edgetrain.tables.table import Table
 from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below
-from edgetrain.text.option_words import option
+from edgetrain.text.option_words import Words, as_flag, option
 from edgetrain.text.paths import from_home
 
 #: A text file beside other tables is a description of them.
@@ -50,6 +51,8 @@ class Parts:
 
     parts: Sequence[Part]
     notes: Sequence[str] = ()
+    #: Those for a reader's options in messages.
+    words: Words = as_flag
 
 
 def inputs_of(interface: ModelInterface, form: Form | None, data: Any) -> Parts:
@@ -67,12 +70,12 @@ def inputs_of(interface: ModelInterface, form: Form | None, data: Any) -> Parts:
     items = [*data] if isinstance(data, list | tuple) else [data]
     if items and all(isinstance(item, str | PathLike) for item in items):
         return _of_paths(interface, form, [from_home(Path(item)) for item in items], Reading())
-    return Parts([Part(_in_memory(interface, data, items))])
+    return Parts([Part(_in_memory(interface, data, items))], words=in_memory)
 
 
 def _in_memory(interface: ModelInterface, data: Any, items: Sequence[Any]) -> Inputs:
     if items and all(isinstance(item, bytes) for item in items):
-        return items
+        return [*map(Photograph, items)]
     is_row = isinstance(data, Mapping) and not any(
         np.iterable(value) and not isinstance(value, str) for value in data.values()
     )

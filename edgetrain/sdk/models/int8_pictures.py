@@ -13,7 +13,7 @@ from edgetrain.contracts import ClientData, DataIndex, Manifest, TaskSpec
 from edgetrain.datasets.one_client import described_task
 from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.detection.pictures import read_own_picture, resize
+from edgetrain.detection.pictures import read_rgb, resize
 from edgetrain.errors import DataFileInvalid, DataNotFound, PictureInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.federated.headers import read_header
@@ -106,7 +106,7 @@ def _of_clients(data: ObjectStore, clients: Sequence[ClientData]) -> Iterator[Ar
 
 def _read(file: Path) -> Array:
     try:
-        return read_own_picture(file)
+        return read_rgb(file)
     except PictureInvalid as error:
         raise DataFileInvalid(f"{file}: {error}") from error
 

@@ -22,12 +22,15 @@ from edgetrain.tables.cells import is_number
 from edgetrain.tables.table import Table
 from edgetrain.tasks.silence import quiet
 from edgetrain.text.paths import from_home
+from edgetrain.text.printable import UNFIT
 
 if TYPE_CHECKING:
     from edgetrain.sdk.argument_types import RowsLike
 
-#: Text that a spreadsheet would run as a formula.
-FORMULA: Final = re.compile(r"[=+\-@\t\r]")
+#: The places from which a spreadsheet would run text as a formula. One that splits at another separator ignores our quotes.
+FORMULA: Final = re.compile(r"""(?:^|(?<=[,;|]))(?=[\s"]*[=+\-@\uff1d\uff0b\uff0d\uff20])""")
+#: Characters that end a cell or a row, or control a terminal.
+CONTROL: Final = re.compile(rf"[\t\n]|{UNFIT.pattern}")
 BOX: Final = ("xmin", "ymin", "xmax", "ymax")
 
 
@@ -98,7 +101,7 @@ def predict(model: str | Path, rows: "RowsLike") -> Predictions:
     except ProgramInvalid as error:
         raise UsageError(str(error)) from error
     parts = inputs_of(predictor.interface, predictor.form, rows)
-    return joined(parts, [predictor.predict(part.inputs, has_options=True) for part in parts.parts])
+    return joined(parts, [predictor.predict(part.inputs, words=parts.words) for part in parts.parts])
 
 
 def _folder_of(model: str | Path) -> Path:
@@ -151,4 +154,6 @@ def joined(parts: Parts, answers: Sequence[Answers], version: int | None = None)
 
 
 def _as_text(text: str) -> str:
-    return f"'{text}" if FORMULA.match(text) and not is_number(text) else text
+    """Return a name with escapes for control characters, and an apostrophe before whatever looks like a formula."""
+    text = CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
+    return text if is_number(text) else FORMULA.sub("'", text)

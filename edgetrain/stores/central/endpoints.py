@@ -123,15 +123,21 @@ class SageMakerEndpoints:
         *,
         min_score: float | None = None,
         max_detections: int | None = None,
+        notation: Mapping[str, str] | None = None,
     ) -> EndpointReply:
         """Return the predictions of a task's promoted version. Neither the input nor the answer is parsed.
+
+        `notation` has the attributes that say how rows are written.
 
         Raises:
             RequestRefused: no version has been promoted, or the input is invalid. The message may quote the input: do not log it.
             ServiceBusy: there is no answer, or an error.
         """
+        written = [f"{name}={value}" for name, value in (notation or {}).items()]
         try:
-            return self._invoke(task, body, media_type, [f"task={task}", *_thresholds(min_score, max_detections)])
+            return self._invoke(
+                task, body, media_type, [f"task={task}", *_thresholds(min_score, max_detections), *written]
+            )
         except ClientError as error:
             # SageMaker's message repeats the container's, which may quote the input. Without a cause, no traceback shows it.
             if _status(error) == NO_MODEL:

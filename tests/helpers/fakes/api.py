@@ -2,7 +2,7 @@
 
 import hashlib
 import json
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import Any
@@ -15,6 +15,7 @@ from edgetrain.prediction.predictor import Predictor
 from edgetrain.prediction.reading import read_body
 from edgetrain.stores.central.endpoints import EndpointAnswer, EndpointReply, not_a_detector, not_promoted
 from tests.helpers.fakes.stores import MemoryStore
+from training_jobs.serve.reading import read_wishes
 
 ROWS = [[0, 0.9, 0.1, 0.2, 0.5, 0.75], [2, 0.4, 0.0, 0.0, 1.0, 1.0]]
 
@@ -52,6 +53,7 @@ class FakeEndpoints:
         *,
         min_score: float | None = None,
         max_detections: int | None = None,
+        notation: Mapping[str, str] | None = None,
     ) -> EndpointReply:
         """Read the body as the container does. A detector finds nothing."""
         if task not in {*self.tasks, *self.shared, *self.predictors}:
@@ -64,7 +66,8 @@ class FakeEndpoints:
                 unloaded: Any = SimpleNamespace(interface=interface_of(spec), form=None)
                 reply: Any = {"predictions": [{"objects": []}] * len(read_body(unloaded, body, media_type))}
             else:
-                inputs = read_body(predictor, body, media_type)
+                wishes = read_wishes(";".join(f"{name}={value}" for name, value in (notation or {}).items()))
+                inputs = read_body(predictor, body, media_type, wishes.reading, wishes.separator)
                 answers = predictor.predict(inputs, min_score=min_score, max_detections=max_detections)
                 reply = answers.reply()
         except InputInvalid as error:

@@ -130,7 +130,7 @@ class FakeFinder:
     form, detector = None, SimpleNamespace(spec=DetectorSpec.model_validate_json(detector("thing")))
     interface = interface_of(detector.spec)
 
-    def predict(self, pictures: Any, min_score: float | None = None) -> Answers:
+    def predict(self, pictures: Any, min_score: float | None = None, **_: Any) -> Answers:
         if self.kind.startswith("errs"):
             raise RuntimeError("not a number")
         least = self.detector.spec.min_score if min_score is None else min_score

@@ -188,7 +188,7 @@ def test_documents(edgetrain_, cloud):
         (("device", "run", "--keep", "kept", "--keep-mb", "nan"), "expected a positive number"),
         (("device", "run", "--camera", "nowhere"), "--camera is 'nowhere'"),
         (("device", "run", "--camera", "ftp://ada:secret@camera/x.jpg"), "--camera is 'ftp://USER:PASSWORD@camera/x"),
-        (("device", "run", "--camera", __file__), "expected a folder, a JPEG or PNG file"),
+        (("device", "run", "--camera", __file__), "expected a folder, an image file"),
         (("device", "run", "--camera", "http://"), "the URL of --camera is malformed"),
         (("device", "run", "--camera", "rtsp://ada:secret@camera/1"), "tcp -i rtsp://USER:PASSWORD@camera/1 -an"),
         (("device", "run", "--input", "a film.mp4"), "-i 'a film.mp4' -an -f mjpeg -q:v 3 - | edgetrain device run"),

@@ -194,6 +194,8 @@ def test_what_is_not_indexed_by_number_is_trained_on_whole(tmp_path: Path, more:
         ("read = lambda folder: iter([1])", "a list_iterator, which has no len"),
         ("read = lambda folder: (np.ones(9), np.ones(9))", r"a tuple of 2 collections.*list\(zip\(x, y\)\)"),
         ("read = lambda folder: [np.ones((9, 3)), np.ones(9)]", "a list of 2 collections"),
+        ("read = lambda folder: [['a text'] * 9, [1] * 9]", "a list of 2 collections"),
+        ("read = lambda folder: [[[1, 2]] * 9, np.ones(9)]", "a list of 2 collections"),
         ("read = lambda folder: {'x': [1], 'y': [2]}", "a dict of 2 collections"),
         ("read = lambda folder: {f'column {n}': np.ones(30) for n in range(12)}", "a dict of 12 collections"),
         ("read = lambda folder: None", "returns no examples"),

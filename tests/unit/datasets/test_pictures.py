@@ -107,6 +107,15 @@ def test_a_picture_that_cannot_be_decoded_is_named(coco):
         read_all(PictureSource(DETECTION, CocoFolder(file, folder), HALF))
 
 
+def test_objects_below_a_pixel_of_the_model_are_named(coco):
+    def tiny(document):
+        document["annotations"] = [box(1, 7, 1, [0, 0, 0.1, 10]), box(2, 7, 1, [0, 0, 10, 10])]
+
+    source = PictureSource(DETECTION, CocoFolder(*coco(tiny)), HoldOut(share=0))
+    list(source)
+    assert [note.rpartition(": ")[2] for note in source.notes if "smaller than a pixel" in note] == ["1 (door/a.jpg)"]
+
+
 def test_of_many_objects_the_largest_stay(coco):
     def crowded(document):
         document["annotations"] = [box(i, 7, 1, [0, 0, 1 + i, 10]) for i in range(20)]

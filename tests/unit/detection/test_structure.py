@@ -4,7 +4,7 @@ import struct
 
 import pytest
 
-from edgetrain.detection.structure import EXIF_BYTES, essence
+from edgetrain.detection.structure import EXIF_BYTES, STRAY_BYTES, essence
 from edgetrain.errors import PictureInvalid
 from tests.helpers.fakes.pictures import (
     PNG_SIGNATURE,
@@ -53,8 +53,8 @@ def test_padding_is_left_out():
     ("body", "words"),
     [
         (b"\xff\xd8\xff\xd0" + jpeg()[2:], "no JPEG segment at byte 2"),
-        (b"\xff\xd8\xff\x00" + jpeg()[2:], "no JPEG segment at byte 2"),
-        (b"\xff\xd8" + FRAME + b"\0" + FRAME, "no JPEG segment at byte 15"),
+        (b"\xff\xd8\xff" + bytes(STRAY_BYTES + 1) + jpeg()[2:], "no JPEG segment at byte 2"),
+        (b"\xff\xd8" + FRAME + bytes(STRAY_BYTES + 1) + FRAME, "no JPEG segment at byte 15"),
         (b"\xff\xd8" + FRAME, "no JPEG segment at byte 15"),
         (b"\xff\xd8\xff\xe0\0\1", "within its header"),
         (b"\xff\xd8\xff\xe0\0", "within its header"),

@@ -97,8 +97,8 @@ def test_frames_that_arrive_while_the_model_is_busy_are_skipped(device, camera):
     if picture.frame < 100:  # one is decoded in advance
         picture = next_picture(source, device)
     has_ended.set()
-    assert (picture.frame, picture.body) == (100, jpeg(50))
-    assert picture.rgb.shape == device.predictor().interface.shape
+    assert (picture.frame, picture.image.body) == (100, jpeg(50))
+    assert picture.image.example(device.predictor().interface).shape == device.predictor().interface.shape
 
 
 def test_fps_limits_the_pictures_and_the_requests_for_snapshots(device, camera):

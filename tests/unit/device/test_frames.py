@@ -68,3 +68,14 @@ def test_neither_pictures_nor_rubbish_are_kept():
         tracemalloc.stop()
     assert count == 300
     assert peak < 5 * len(rubbish)
+
+
+@pytest.mark.parametrize("size", [1, 1 << 16])
+def test_a_stray_byte_between_segments_loses_no_frame(size: int):
+    stray = jpeg().replace(b"\xff\xdb", b"\0\xff\xdb", 1)
+    assert split(jpeg() + stray + jpeg(), size) == [jpeg(), stray, jpeg()]
+
+
+def test_a_picture_that_is_torn_before_its_size_is_reported():
+    torn, whole = split(jpeg()[:20] + bytes(100) + jpeg())
+    assert ("it ends too early" in torn, whole) == (True, jpeg())

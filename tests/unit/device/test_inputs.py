@@ -14,8 +14,9 @@ from edgetrain import keys, limits
 from edgetrain.device import api
 from edgetrain.device.answered import Answered
 from edgetrain.device.disk import Disk
+from edgetrain.device.folders import Files
 from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sources import Files, StandardInput
+from edgetrain.device.sources import StandardInput
 from edgetrain.errors import ApiRefused, UsageError
 from edgetrain.sdk.fleet.devices import list_devices
 from tests.helpers.fakes.api import detector
@@ -109,7 +110,7 @@ def test_a_file_that_grows(machine, cloud, tmp_path: Path):
     cloud.roll_out(1, model="rows")
     device, file = machine.start(), tmp_path / "log.csv"
     device.sync()
-    source, predictor = Files(tmp_path), device.models.running.predictor
+    source, predictor = Files(tmp_path, excluded=[machine.folder]), device.models.running.predictor
 
     def after(text: str, mode: str = "a") -> list[tuple[int, float]]:
         with file.open(mode) as opened:
@@ -223,7 +224,8 @@ def resumed(machine, folder: Path, *, stop_after: int = 0, disk: Disk | None = N
         if len(lines) == stop_after:
             runner.stop()
 
-    source = Files(folder, answered=Answered(machine.folder, folder, disk or Disk(), machine.messages.append))
+    answered = Answered(machine.folder, folder, disk or Disk(), machine.messages.append)
+    source = Files(folder, answered=answered, excluded=[machine.folder])
     runner = Runner(machine.start(send=None), source, pauses=Pauses(), tell=tell, say=machine.messages.append)
     runner.once()
     return lines

@@ -19,7 +19,7 @@ from edgetrain.detection.pictures import read_picture
 from edgetrain.device.disk import Disk
 from edgetrain.device.doubts import find_doubtful_class
 from edgetrain.device.keeping import Keeper, KeepOptions
-from edgetrain.device.scenes import Scenes, sights_of
+from edgetrain.device.scenes import Scenes, as_rgb, sights_of
 from edgetrain.errors import DataFileInvalid
 from edgetrain.text.option_words import as_flag
 from tests.helpers.fakes.disks import StumblingDisk, full, killed, killed_while
@@ -308,3 +308,12 @@ def test_the_limit_counts_the_folders_of_classes_and_a_class_without_any_name_is
 def test_a_class_is_doubtful_if_the_next_one_is_close(probabilities, doubtful):
     answers = SimpleNamespace(values=np.array([probabilities]))
     assert [one.label for one in find_doubtful_class(answers)] == doubtful
+
+
+def test_an_image_with_sixteen_bits_is_kept_as_it_is(camera):
+    levels = np.random.default_rng(0).integers(500, 700, (32, 32), np.uint16)
+    body, doubtful = file_of(Image.fromarray(levels), "PNG"), (Detection(0, 0.5, 0, 0, 1, 1),)
+    pixels = as_rgb(levels[..., None].astype(np.float32) / 256)
+    assert (pixels.shape, pixels.max() > 250) == ((32, 32, 3), True)
+    camera.keeper.offer(body, pixels, detections=None, doubtful=doubtful, labels=("cold", "warm"))
+    assert [path.read_bytes() for path in camera.folder.glob("cold/*.png")] == [body]

@@ -7,10 +7,9 @@ import pytest
 
 from edgetrain import limits
 from edgetrain.api.rounds.pacing import Pace
+from edgetrain.device.folders import PICTURE_ENDINGS, Files
 from edgetrain.device.identity import checked_api
-from edgetrain.device.inputs import Picture
 from edgetrain.device.running import Pauses, Runner
-from edgetrain.device.sources import PICTURE_ENDINGS, Files
 from edgetrain.errors import UsageError
 from edgetrain.fleet.pace import MODELS
 from tests.helpers.fakes.devices import Deployment
@@ -21,11 +20,13 @@ def test_a_folder_is_looked_at_by_name_and_each_picture_once(tmp_path: Path):
     for name in ("b.jpg", "a.PNG", "notes.txt"):
         (tmp_path / name).write_bytes(name.encode())
     camera = Files(tmp_path, PICTURE_ENDINGS)
-    assert list(camera.read(None)) == [Picture("a.PNG", b"a.PNG"), Picture("b.jpg", b"b.jpg")]
+    notice, *pictures = camera.read(None)
+    assert notice.text == "notes.txt is skipped, like all files that end in .txt"
+    assert [(one.name, one.image.body) for one in pictures] == [("a.PNG", b"a.PNG"), ("b.jpg", b"b.jpg")]
     assert list(camera.read(None)) == []
     (tmp_path / "b.jpg").write_bytes(b"new")
     os.utime(tmp_path / "b.jpg", (1, 1))
-    assert list(camera.read(None)) == [Picture("b.jpg", b"new")]
+    assert [(one.name, one.image.body) for one in camera.read(None)] == [("b.jpg", b"new")]
 
 
 def test_pauses_grow_without_an_answer():

@@ -110,7 +110,7 @@ def test_unknown_categories_and_columns_are_noted_and_a_file_has_its_lines(pumps
         ([ROW, {**ROW, "Heat": "hot"}], "", "invalid", "row 1: Heat is 'hot': expected a number"),
         ([{**ROW, "Age": "old"}], "", "invalid", "row 0: Age is 'old': expected a number, or null in place of"),
         ([{**ROW, "Heat": None}], "", "invalid", "row 0: Heat is '': expected a number"),
-        ([ROW, {**ROW, "Age": "1,234"}], "", "invalid", "row 1: Age is '1,234': .* may be 1.234 or 1234"),
+        ([ROW, {**ROW, "Age": "1,234"}], "", "invalid", "row 1: Age is '1,234', which may be 1.234 or 1234"),
         ([{**ROW, "Heat": [1]}], "", "invalid", "row 0: Heat is a list"),
         ([{**ROW, "Heat": 10**400}], "", "invalid", "row 0: Heat is '1000"),
         ([{**ROW, "Heat": 1e39}], "", "invalid", "expected a number that float32 has"),

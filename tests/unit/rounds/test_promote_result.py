@@ -27,6 +27,7 @@ from edgetrain.stores import live_comparison
 from edgetrain.stores.base import find_record, read_record
 from edgetrain.stores.central.promotions import Promotions
 from edgetrain.stores.live_comparison import measure_live
+from edgetrain.tables import Columns, Number
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.compiler.specs import task_spec
 from edgetrain.tasks.registry import get_task
@@ -148,10 +149,14 @@ def test_a_live_detector_is_measured_on_pictures_of_another_size(federation, tmp
 
 
 def test_columns_in_another_order_cannot_be_compared():
-    for key in (INPUT_NAMES, TABLE_COLUMNS):
-        one, other = (SPEC.model_copy(update={"preprocessing": {key: list(order)}}) for order in ("ab", "ba"))
+    def spec_with(key, value):
+        return SPEC.model_copy(update={"preprocessing": {key: value}})
+
+    for key, describe in ((INPUT_NAMES, list), (TABLE_COLUMNS, lambda order: Columns(*map(Number, order)).to_json())):
+        one, other = (spec_with(key, describe(order)) for order in ("ab", "ba"))
         assert reads_alike(one, one)
         assert not reads_alike(one, other)
+    assert reads_alike(one, spec_with(TABLE_COLUMNS, Columns(Number("a", decimal=","), Number("b")).to_json()))
 
 
 @pytest.mark.parametrize(

@@ -153,6 +153,13 @@ def test_a_policy_is_not_overwritten():
         ("test_share", "max_epsilon = 8\ntest_share", r"max_epsilon: expected it above the first \[tasks.NAME\]"),
         ("test_share", "min_steps = 8\ntest_share", r"expected it below \[tasks.NAME\]$"),
         ("min_sites = 2", "min_sites = 0", "tasks.toy.min_sites is 0: expected greater than or equal to 1"),
+        (
+            "min_examples = 50",
+            "min_examples = 1.000",
+            "tasks.toy.min_examples is 1.000: expected a whole number without",
+        ),
+        ("min_sites = 2", "min_sites = true", "tasks.toy.min_sites is true: expected a number"),
+        ('name = "north"', 'name = "north"\nmax_epsilon = true', "max_epsilon is true: expected a number"),
         ('"metrics",', '"metric",', "shares.0 is 'metric': expected 'metrics'"),
         ('"north"', "\u201cnorth\u201d", "is not TOML.*line 2.*straight quotes"),
         ('"011122223333"', "11122223333", "account is 11122223333: expected a valid string"),

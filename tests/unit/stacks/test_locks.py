@@ -88,7 +88,11 @@ def test_a_raspberry_pi_installs_no_tensorflow_no_cdk_and_no_moto() -> None:
     # signatures, PyJWT writes a device's tokens, dateutil reads dates in tables, and tqdm draws the Python API's progress bars.
     readers = {"ijson", "python-calamine", "pyyaml"}  # of COCO's files, workbooks and YOLO's data.yaml
     trainers = {"threadpoolctl"}  # keeps their libraries within an owner's limit on cores
-    assert programs | readers | trainers | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tqdm"} == DEVICE
+    cameras = {"requests"}  # digest authentication
+    assert (
+        programs | readers | trainers | cameras | {"urllib3", "cryptography", "pyjwt", "python-dateutil", "tqdm"}
+        == DEVICE
+    )
     assert set(locked(ROOT / "requirements" / "device.lock")) >= DEVICE
 
 

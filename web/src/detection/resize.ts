@@ -75,7 +75,8 @@ function writeWeightedSum(
   result[to + 2] = blue >> PRECISION;
 }
 
-function windowsOf(size: number, out: number): Window[] {
+/** Return the input pixels of each output pixel, when `size` pixels become `out`. */
+export function windowsOf(size: number, out: number): Window[] {
   const scale = size / out;
   const reach = Math.max(scale, 1);
   return Array.from({ length: out }, (_, index) => windowAt((index + 0.5) * scale, reach, size));

@@ -6,6 +6,7 @@ import { ssdAnchors } from "../detection/anchors";
 import { detectionsOf } from "../detection/decoding";
 import { type Pixels, resize } from "../detection/resize";
 import type { DetectorSpec } from "../detection/spec";
+import { exampleOfLevels, hasLevels } from "../prediction/levels";
 import type { DeviceResult, ModelSpec } from "./messages";
 import { startRuntime } from "./runtime";
 import { checkAnswer, type SelfTest } from "./self_test";
@@ -60,7 +61,7 @@ export class Runner {
 
   /** Return the logits for an image, or for each of some examples. */
   async logits(input: Blob | Float32Array): Promise<Float32Array[]> {
-    const x = input instanceof Blob ? exampleOf(await pixelsOf(input), this.#shape) : input;
+    const x = input instanceof Blob ? await this.#example(input) : input;
     const output = this.#outputs.includes(LOGITS) ? LOGITS : (this.#outputs[0] ?? LOGITS);
     const logits = [];
     for (let begin = 0; begin < x.length; begin += this.#size) {
@@ -71,6 +72,12 @@ export class Runner {
 
   close(): void {
     this.model.delete();
+  }
+
+  async #example(picture: Blob): Promise<Float32Array> {
+    return (await hasLevels(picture))
+      ? exampleOfLevels(picture, this.#shape)
+      : exampleOf(await pixelsOf(picture), this.#shape);
   }
 
   /** Run the model on one example. Tensors are freed here: WebAssembly has no garbage collector for them. */

@@ -1,6 +1,6 @@
 /** The fields for a model's input: a form and a CSV file for rows, text and a file for arrays. */
 
-import { card, field, hint, newId } from "../console/parts";
+import { card, field, hint, menu, newId } from "../console/parts";
 import { Failure, inputFailure, messageFor } from "../failures";
 import { FILE_BYTES } from "../limits";
 import { type Child, make } from "../page/elements";
@@ -8,6 +8,7 @@ import { pixelsOfFile } from "../picture";
 import { examplesOfJson, examplesOfNpy, isNpy, wanted } from "../prediction/arrays";
 import { drawCharacter } from "../prediction/characters";
 import { decoded, readCsv } from "../tables/csv";
+import type { Notation } from "../tables/table";
 import { listed } from "../tables/text";
 import type { Input } from "./asking";
 import type { InputColumn, ServedTask } from "./responses";
@@ -67,19 +68,23 @@ export function chooser(text: string, accept: string, chosen: (file: File) => vo
   return [make("label", { className: "button" }, text, input), new Problem(input)];
 }
 
-export function rowsInput({ columns, example }: ServedTask, give: Give): HTMLElement {
+/** `again` is called when the last input has to be read in another way. */
+export function rowsInput({ columns, example }: ServedTask, give: Give, again: () => void): HTMLElement {
   const names = columns.map(({ name }) => name);
+  const words = columns.flatMap(({ values }) => values ?? []);
   const fields = columns.map(columnField);
-  const [choose, ofFile] = fileChooser("Choose a CSV file", ".csv,.tsv,.txt,text/csv", give, (bytes) =>
-    readCsv(decoded(bytes), names),
-  );
+  const [choices, notation] = notationFields(columns, again);
+  const [choose, ofFile] = fileChooser("Choose a CSV file", ".csv,.tsv,.txt,text/csv", give, (bytes) => ({
+    ...readCsv(decoded(bytes, [...names, ...words]), names, words),
+    notation: notation(),
+  }));
   const submit = predictButton();
   const ofForm = new Problem(submit);
   const submitted = () => {
     const table = { names, rows: [fields.map(({ input }) => input.value)], lines: null, separator: "," };
     const refused = (failure: Failure) =>
       (fields[names.indexOf(failure.facts.column ?? "")]?.problem ?? ofForm).show(failure);
-    give({ file: null, read: async () => table, refused });
+    give({ file: null, read: async () => ({ ...table, notation: notation() }), refused });
   };
   const sample = sampleButton(() => {
     for (const [at, { input }] of fields.entries()) {
@@ -93,7 +98,25 @@ export function rowsInput({ columns, example }: ServedTask, give: Give): HTMLEle
     ofForm.element,
     ofFile.element,
     hint(`The first line of a file names its columns: ${listed(names)}.`),
+    choices,
   );
+}
+
+/** Create the menus for the decimal mark and the order of dates, and a function that returns what they say. */
+function notationFields(columns: ServedTask["columns"], changed: () => void): readonly [HTMLElement, () => Notation] {
+  const usual = ["", "As in training"] as const;
+  const mark = menu([usual, ["point", "Point: 1.25"], ["comma", "Comma: 1,25"]]);
+  const order = menu([usual, ["day-first", "Day first: 31/12/2024"], ["month-first", "Month first: 12/31/2024"]]);
+  const has = (kind: string) => columns.some((column) => column.kind === kind);
+  const element = make(
+    "div",
+    { className: "fields" },
+    has("number") && field("Decimal mark", mark),
+    has("date") && field("Order of dates", order),
+  );
+  element.addEventListener("change", changed);
+  const chosen = () => Object.entries({ decimal_mark: mark.value, date_order: order.value });
+  return [element, () => Object.fromEntries(chosen().filter(([, value]) => value !== ""))];
 }
 
 export function arraysInput(task: ServedTask, give: Give): HTMLElement {

@@ -8,9 +8,21 @@ import { DETECTION_SIDE, PREDICTION_BYTES } from "../limits";
 import { make } from "../page/elements";
 import { Stage } from "../page/stage";
 import { type Picture, type Purpose, pictureOfFile, pictureOfVideo } from "../picture";
+import { hasLevels, withoutMetadata } from "../prediction/levels";
 import { chooser, type Give } from "./inputs";
 
 const PURPOSE: Purpose = { side: DETECTION_SIDE, bytes: PREDICTION_BYTES, exact: true };
+
+/** Read an image's file. One with 16 bits of grey is not redrawn. Throws `Failure`. */
+async function readFile(file: File): Promise<Picture> {
+  const picture = await pictureOfFile(file, PURPOSE);
+  if (!(await hasLevels(file))) {
+    return picture;
+  }
+  const size = picture.scaledFrom ?? picture;
+  const blob = await withoutMetadata(file, size, PURPOSE.bytes);
+  return { blob, name: picture.name, width: size.width, height: size.height, scaledFrom: null };
+}
 
 /** `cleared` is called when the image is no longer shown. */
 export function pictureInput(screen: Screen, give: Give, cleared: () => void): { element: HTMLElement; stage: Stage } {
@@ -22,7 +34,7 @@ export function pictureInput(screen: Screen, give: Give, cleared: () => void): {
     make("img", { alt: "" }),
     make("div", { className: "boxes", ariaHidden: "true" }),
   );
-  const ofFile = (file: File) => use(() => pictureOfFile(file, PURPOSE));
+  const ofFile = (file: File) => use(() => readFile(file));
   const stage = new Stage(frame, ofFile);
   const [choose, problem] = chooser("Choose an image", "image/*", ofFile);
   const camera = new Camera(stage.video, () => close(new Failure("camera-lost")));

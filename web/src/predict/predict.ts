@@ -91,7 +91,8 @@ class Trial {
     this.element = make("div", { className: "trial" });
     const picture = task.takes === "pictures" ? pictureInput(screen, give, () => give(null)) : null;
     this.#stage = picture?.stage ?? null;
-    const input = picture?.element ?? (task.takes === "rows" ? rowsInput : arraysInput)(task, give);
+    const input =
+      picture?.element ?? (task.takes === "rows" ? rowsInput : arraysInput)(task, give, () => this.#refresh());
     fill(this.element, input, card("Answer", this.#status, this.#progress, this.#answer));
     const about = this.#whereWords;
     about.id = newId();
@@ -219,9 +220,13 @@ class Trial {
   }
 }
 
-/** Return a note about the columns of a table that the model does not use. */
+/** Return notes about the columns and lines of a table that are not used. */
 function skipped({ columns }: ServedTask, table: Table | null): readonly string[] {
   const used = table === null ? [] : columns.map(({ name }) => placeOf(table, name));
   const others = table?.names.filter((name, at) => name !== "" && !used.includes(at)) ?? [];
-  return others.length === 0 ? [] : [`Columns that the model does not use: ${listed(others)}`];
+  const lines = table?.skipped?.map(String) ?? [];
+  return [
+    ...(others.length === 0 ? [] : [`Columns that the model does not use: ${listed(others)}`]),
+    ...(lines.length === 0 ? [] : [`Lines that are not rows: ${listed(lines)}`]),
+  ];
 }

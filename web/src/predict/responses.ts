@@ -50,6 +50,9 @@ export const InputColumn = record({
   values: optional(listOf(anyText)),
   unit: optional(anyText),
   day_first: optional(flag),
+  zone: optional(anyText),
+  decimal: optional(anyText),
+  thousands: optional(anyText),
 });
 export type InputColumn = Read<typeof InputColumn>;
 

@@ -6,7 +6,7 @@ import { Failure, inputFailure, type Kinds } from "../failures";
 import { PREDICTION_BYTES } from "../limits";
 import { type Answer, answerOf } from "../prediction/answers";
 import { sizeOf } from "../prediction/arrays";
-import { Cells, isWord, placeOf, type Table } from "../tables/table";
+import { placeOf, type Table } from "../tables/table";
 import type { Ask, Input } from "./asking";
 import { PredictionsReply, ServedTask, ServedTasks } from "./responses";
 
@@ -27,7 +27,8 @@ export function askService(api: Api, task: ServedTask): Ask {
     for (const { body, type, done } of partsOf(task, input)) {
       signal.throwIfAborted();
       const sent = { method: "POST", headers: { "content-type": type }, body };
-      const reply = await api.call(path`/predictions?task=${task.task}`, sent, KINDS).catch((error: unknown) => {
+      const route = path`/predictions?task=${task.task}` + notationOf(input);
+      const reply = await api.call(route, sent, KINDS).catch((error: unknown) => {
         throw located(error, task, input, answers.length);
       });
       const read = parseResponse(() => PredictionsReply(reply.body, "answer"));
@@ -81,23 +82,18 @@ function arrays({ shape }: ServedTask, x: Float32Array): Instances {
   ];
 }
 
-/** Only the task's columns are sent. A file's numbers are read here, because its decimal mark may show in another part. */
-function rows({ columns, missing }: ServedTask, table: Table): Instances {
-  const readers = columns.map(({ name, kind, unit }) => {
-    const place = placeOf(table, name);
-    if (table.lines === null || kind === "date") {
-      return (row: number) => [name, table.rows[row]?.[place]];
-    }
-    const cells = new Cells(table, name, missing, unit ?? "");
-    if (kind === "number") {
-      cells.checkMark();
-    }
-    return (row: number) => {
-      const found = cells.values.get(cells.cells[row] ?? "");
-      return [name, found === undefined || isWord(found) ? table.rows[row]?.[place] : found.gap ? null : found.value];
-    };
-  });
-  return [table.rows.length, (row) => Object.fromEntries(readers.map((read) => read(row)))];
+/** Only the task's columns are sent, as the text that they are. */
+function rows({ columns }: ServedTask, table: Table): Instances {
+  const places = columns.map(({ name }) => [name, placeOf(table, name)] as const);
+  const instance = (row: number) => Object.fromEntries(places.map(([name, at]) => [name, table.rows[row]?.[at]]));
+  return [table.rows.length, instance];
+}
+
+/** Return the query's parameters that say how a table's cells are written. */
+function notationOf(input: Input): string {
+  const semicolons = "rows" in input && input.separator === ";" ? { separator: "semicolon" } : {};
+  const query = String(new URLSearchParams({ ...("rows" in input ? input.notation : {}), ...semicolons }));
+  return query && `&${query}`;
 }
 
 /** Replace a refusal's row in its request by the row that the user sees, and find the column that it names. */
@@ -110,12 +106,11 @@ function located(error: unknown, { columns }: ServedTask, input: Input, first: n
     return error;
   }
   // Remedies for programs are of no use here.
-  const detail = rest.replace(/, or (.* with this text if it stands for a gap|a task that fills gaps: .*)$/s, "");
-  const typed = "rows" in input && input.lines === null ? input.rows[0] : undefined;
-  // A number with two readings is quoted without its column.
-  const column = columns.find(({ name }, place) =>
-    [`${name} is `, `${name} has `, `'${typed?.[place]}' may be `].some((start) => detail.startsWith(start)),
-  );
+  const detail = rest
+    .replace(/, or (null .* with this text if it stands for a gap|a task that fills gaps: .*)$/s, "")
+    .replace(/the query date_order=.*/s, "a choice of the order of dates")
+    .replace(/the query decimal_mark=.*/s, "a choice of the decimal mark");
+  const column = columns.find(({ name }) => detail.startsWith(`${name} is `));
   const at = first + Number(row);
   const lines = "lines" in input ? input.lines : undefined;
   const where = row === undefined || lines === null ? "" : lines ? `line ${lines[at]}: ` : `row ${at}: `;

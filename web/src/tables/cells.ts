@@ -2,13 +2,13 @@
  * it is not a number.
  */
 
-import { BOOLEANS, floatOf, plain, stripped } from "./text";
+import { BOOLEANS, floatOf, stripped } from "./text";
 
 /** The mark before a number's fraction. */
 export type Mark = "." | ",";
 
 /** Cells without a value, in the notation of programs and spreadsheets, in lower case. */
-const GAP = /^(|[?.-]|--|nan|nat|n\/?a|n\.a\.|<na>|null|\\n|#(n\/a|nv|[a-zäöü]+(\/0)?[!?]))$/;
+const GAP = /^(|[?.-]|--|[-+]?nan|nat|n\/?a|n\.a\.|<na>|null|\\n|#(n\/a|nv|[a-zäöü]+(\/0)?[!?]))$/;
 /** Characters that no number has. */
 const TEXT = /[a-df-zA-DF-Z:/]/;
 const NEGATIVE = /^(?:-\s*(.+)|\((.+)\)|(.+)-)$/;
@@ -61,8 +61,11 @@ export function numberOf(cell: string, mark: Mark): number {
   return Number.isNaN(quick) ? numberIn(cell, mark) : quick;
 }
 
-export function isNumber(cell: string): boolean {
-  return !(Number.isNaN(numberIn(cell, ".")) && Number.isNaN(numberIn(cell, ",")));
+/** Return the different numbers that a cell has with either decimal mark, the one nearest to 0 first. */
+export function findReadings(cell: string): number[] {
+  const values = new Set([numberOf(cell, "."), numberOf(cell, ",")].filter((value) => !Number.isNaN(value)));
+  const [first] = [numberOf(cell, ".")].filter((value) => value === 0); // a set would lose the sign of -0
+  return first === undefined ? [...values].sort((one, other) => Math.abs(one) - Math.abs(other)) : [first];
 }
 
 /** `missing` are further texts for gaps, in lower case. */
@@ -71,9 +74,9 @@ export function isGap(cell: string, missing: readonly string[]): boolean {
   return missing.includes(text) || GAP.test(text);
 }
 
-/** Return whether Python may read a number or a gap where this module does not: in other scripts' digits, or `-nan`. */
+/** Return whether Python may read a number where this module does not: in other scripts' digits. */
 export function isForeign(cell: string): boolean {
-  return (/(?![0-9０-９])\p{Nd}/u.test(cell) && !/(?![eE])\p{L}/u.test(cell)) || /^[+-]nan$/.test(plain(cell));
+  return /(?![0-9０-９])\p{Nd}/u.test(cell) && !/(?![eE])\p{L}/u.test(cell);
 }
 
 /** Return each decimal mark that some cell can only be read with, and the first such cell. */

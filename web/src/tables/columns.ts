@@ -1,9 +1,9 @@
 /** Encodes a table's columns as a model's inputs, like `edgetrain/tables/columns.py` (golden vectors compare them). */
 
 import { type Fields, fields, flag, list, number, text, Unexpected } from "../checks";
-import { DAY, secondsOf, YEAR } from "./dates";
-import { Cells, isWord, type Table } from "./table";
-import { listed, plain, sameAnswers } from "./text";
+import { DAY, YEAR } from "./dates";
+import type { Table } from "./table";
+import { Cells, type DateRule, type NumberRule, type Values } from "./values";
 
 /** Parts of a date that repeat, and their length in seconds. Each becomes a sine and a cosine. */
 const CYCLES: ReadonlyMap<string, number> = new Map([
@@ -14,11 +14,10 @@ const CYCLES: ReadonlyMap<string, number> = new Map([
 
 /** With `gaps`, a further input is 1 for a gap. */
 type Column = { readonly name: string; readonly gaps: boolean } & (
-  | { readonly kind: "number"; readonly mean: number | null; readonly unit: string }
+  | ({ readonly kind: "number"; readonly unit: string } & NumberRule)
   | { readonly kind: "category"; readonly values: readonly string[] }
-  | { readonly kind: "date"; readonly parts: readonly string[]; readonly mean: number; readonly dayFirst: boolean }
+  | ({ readonly kind: "date"; readonly mean: number } & DateRule)
 );
-type Of<Kind> = Extract<Column, { kind: Kind }>;
 
 export interface Columns {
   readonly columns: readonly Column[];
@@ -26,13 +25,13 @@ export interface Columns {
   readonly missing: readonly string[];
 }
 
-/** Writes the inputs for a cell into an example, from the column's first position on. */
-type Encoder = (cell: string, x: Float32Array, begin: number) => void;
-
 /** Read `preprocessing.table_columns` of a `task.json`. Throws `Unexpected`. */
 export function parseColumns(value: unknown): Columns {
   const found = fields(value, "table_columns");
-  const columns = list(found["columns"], "columns").map((entry) => parseColumn(fields(entry, "column")));
+  const notations = list(found["notations"] ?? [], "notations");
+  const columns = list(found["columns"], "columns").map((entry, at) =>
+    parseColumn({ ...fields(entry, "column"), ...fields(notations[at] ?? {}, "notation") }),
+  );
   return { columns, missing: list(found["missing"], "missing").map(String) };
 }
 
@@ -40,14 +39,20 @@ function parseColumn({ kind, name, gaps = false, mean = null, ...rest }: Fields)
   const common = { name: text(name, "name"), gaps: flag(gaps, "gaps") };
   const given = mean === null ? null : number(mean, "mean");
   if (kind === "number") {
-    return { ...common, kind, mean: given, unit: String(rest["unit"] ?? "") };
+    const [decimal = null, thousands = null] = [rest["decimal"], rest["thousands"]].map((mark) =>
+      mark === "." || mark === "," ? mark : null,
+    );
+    const deviation = number(rest["deviation"] ?? 1, "deviation");
+    return { ...common, kind, mean: given, deviation, decimal, thousands, unit: String(rest["unit"] ?? "") };
   }
   if (kind === "category") {
     return { ...common, kind, values: list(rest["values"], "values").map(String) };
   }
   const parts = kind === "date" ? list(rest["parts"], "parts").map(String) : [];
   if (kind === "date" && parts.every((part) => part === "year" || CYCLES.has(part))) {
-    return { ...common, kind, parts, mean: given ?? 0, dayFirst: flag(rest["day_first"] ?? false, "day_first") };
+    const dayFirst = rest["day_first"] === undefined ? null : flag(rest["day_first"], "day_first");
+    const zone = rest["zone"] === undefined ? null : text(rest["zone"], "zone");
+    return { ...common, kind, parts, mean: given ?? 0, dayFirst, zone };
   }
   throw new Unexpected(`the encoding of ${common.name} is not supported`);
 }
@@ -66,16 +71,17 @@ export function encode({ columns, missing }: Columns, table: Table): { x: Float3
   let begin = 0;
   for (const column of columns) {
     const cells = new Cells(table, column.name, missing, column.kind === "number" ? column.unit : "");
-    cells.checkDigits();
-    const write = encoderOf(column, cells, notes);
+    const values = readValues(column, cells);
     const end = begin + widthOf(column);
     for (const [row, cell] of cells.cells.entries()) {
-      write(cell, x, row * width + begin);
+      const value = values.get(cell) ?? Number.NaN;
+      writeInputs(column, value, x, row * width + begin);
       if (column.gaps) {
-        x[row * width + end - 1] = Number(cells.values.get(cell)?.gap);
+        x[row * width + end - 1] = Number(Number.isNaN(value));
       }
     }
-    if (!column.gaps && [...cells.values.values()].some(({ gap }) => gap)) {
+    notes.push(...cells.notes);
+    if (!column.gaps && [...values.values()].some(Number.isNaN)) {
       notes.push(`Gaps in ${column.name} are filled, but the task has no input that marks them`);
     }
     begin = end;
@@ -83,72 +89,33 @@ export function encode({ columns, missing }: Columns, table: Table): { x: Float3
   return { x, notes };
 }
 
-function encoderOf(column: Column, cells: Cells, notes: string[]): Encoder {
+function readValues(column: Column, cells: Cells): Values {
   switch (column.kind) {
     case "number":
-      return numbers(column, cells);
+      return cells.numbers(column);
     case "category":
-      return categories(column, cells, notes);
+      return cells.categories(column.values);
     case "date":
-      return dates(column, cells);
+      return cells.seconds(column);
   }
 }
 
-/** A gap becomes the mean. Yes and no are 1 and 0, unless the mean is outside this range. */
-function numbers({ mean }: Of<"number">, cells: Cells): Encoder {
-  const flags = (mean ?? 0) >= 0 && (mean ?? 0) <= 1 ? cells.flags() : null;
-  if (flags === null) {
-    cells.checkMark();
-  }
-  const values = flags ?? cells.values;
-  for (const [cell, value] of values) {
-    if (isWord(value) || (value.gap && mean === null)) {
-      cells.refuse(cell, "a number");
-    }
-    if (!value.gap && !Number.isFinite(Math.fround(value.value))) {
-      cells.refuse(cell, "a number that float32 has");
-    }
-  }
-  return (cell, x, begin) => {
-    const found = values.get(cell);
-    x[begin] = found === undefined || found.gap ? (mean ?? 0) : found.value;
-  };
-}
-
-/** Each value has an input that is 1 for it. Any other word sets none. */
-function categories({ name, values }: Of<"category">, cells: Cells, notes: string[]): Encoder {
-  const words = cells.words();
-  const known = new Map(values.map((value, at) => [plain(value), at]));
-  const same = sameAnswers(values, [...words.values()]);
-  const places = new Map([...words].map(([cell, word]) => [cell, known.get(plain(word)) ?? same.get(word)]));
-  const unknown = [...words].filter(([cell]) => places.get(cell) === undefined).map(([, word]) => word);
-  if (unknown.length > 0) {
-    notes.push(`Categories of ${name} that the task does not know count as none of its own (${listed(unknown)})`);
-  }
-  return (cell, x, begin) => {
-    const place = places.get(cell);
-    if (place !== undefined) {
-      x[begin + place] = 1;
-    }
-  };
-}
-
-function dates({ parts, mean, dayFirst }: Of<"date">, cells: Cells): Encoder {
-  const example = dayFirst ? "31.12.2024" : "12/31/2024";
-  return (cell, x, begin) => {
-    const gap = cells.values.get(cell)?.gap;
-    const seconds = secondsOf(cell, dayFirst);
-    if (!gap && Number.isNaN(seconds)) {
-      cells.refuse(cell, `a date such as 2024-12-31 14:30 or ${example} on this device`);
-    }
-    const inputs = parts.flatMap((part) => {
+/** Write the inputs for a cell's value, from the column's first position on. A gap becomes the mean, or no category. */
+function writeInputs(column: Column, value: number, x: Float32Array, begin: number): void {
+  const isGap = Number.isNaN(value);
+  if (column.kind === "number") {
+    x[begin] = isGap ? (column.mean ?? 0) : value;
+  } else if (column.kind === "date") {
+    const inputs = column.parts.flatMap((part) => {
       const cycle = CYCLES.get(part);
       if (cycle === undefined) {
-        return [gap ? mean : seconds / YEAR];
+        return [isGap ? column.mean : value / YEAR];
       }
-      const angle = (2 * Math.PI * seconds) / cycle;
-      return gap ? [0, 0] : [Math.sin(angle), Math.cos(angle)];
+      const angle = (2 * Math.PI * value) / cycle;
+      return isGap ? [0, 0] : [Math.sin(angle), Math.cos(angle)];
     });
     x.set(inputs, begin);
-  };
+  } else if (value >= 0) {
+    x[begin + value] = 1;
+  }
 }

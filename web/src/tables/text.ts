@@ -62,7 +62,7 @@ export function listed(names: readonly string[]): string {
  * 1 and 0 count unless there are other numbers. Spellings such as `Y` and `N` count if the column has only pairs of
  * answers.
  */
-export function answersAmong(values: readonly string[]): ReadonlyMap<string, boolean> {
+function answersAmong(values: readonly string[]): ReadonlyMap<string, boolean> {
   const keys = new Set(values.map(plain));
   const found = [...ANSWERS].filter(([key]) => keys.has(key));
   if (found.length === keys.size && 2 * found.filter(([, yes]) => yes).length === found.length) {
@@ -72,20 +72,19 @@ export function answersAmong(values: readonly string[]): ReadonlyMap<string, boo
   return new Map(found.filter(([key]) => WORDS.has(key) || (DIGITS.has(key) && !hasNumbers)));
 }
 
-/** Return, for each of a column's values that is an answer, the position of the only `known` value with its meaning. */
-export function sameAnswers(known: readonly string[], values: readonly string[]): ReadonlyMap<string, number> {
+/** Return the spellings of yes and no that mean one of the `known` values, with its position. */
+export function placeAnswers(known: readonly string[]): ReadonlyMap<string, number> {
   const theirs = answersAmong(known);
-  // A few rows may have only one of the two.
-  const onlyAnswers = theirs.size === 2 && known.length === 2 && values.every((value) => ANSWERS.has(plain(value)));
-  const own = onlyAnswers ? ANSWERS : answersAmong(values);
-  const same = new Map<string, number>();
-  for (const value of values) {
-    const yes = own.get(plain(value));
-    const [place, ...others] =
-      yes === undefined ? [] : known.flatMap((name, at) => (theirs.get(plain(name)) === yes ? [at] : []));
-    if (place !== undefined && others.length === 0) {
-      same.set(value, place);
+  const spellings = new Set(theirs.values()).size === 2 ? ANSWERS : new Map([...WORDS, ...DIGITS]);
+  const hasNumbers = known.some((name) => !DIGITS.has(plain(name)) && !Number.isNaN(floatOf(name)));
+  const placesOf = (yes: boolean) => known.flatMap((name, at) => (theirs.get(plain(name)) === yes ? [at] : []));
+  const [ofNo, ofYes] = [placesOf(false), placesOf(true)];
+  const places = new Map<string, number>();
+  for (const [word, yes] of spellings) {
+    const [place, ...others] = yes ? ofYes : ofNo;
+    if (place !== undefined && others.length === 0 && !(hasNumbers && DIGITS.has(word))) {
+      places.set(word, place);
     }
   }
-  return same;
+  return places;
 }

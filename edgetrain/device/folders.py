@@ -1,0 +1,167 @@
+"""A file, or a watched folder, as a source. Each file is answered, or named in a message."""
+
+import time
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.detection.pictures import own_formats
+from edgetrain.device import video
+from edgetrain.device.answered import Answered, Progress
+from edgetrain.device.growing import JSON_LINES_ENDINGS, GrowingFile
+from edgetrain.device.inputs import LOOK_SECONDS, Input, Instances, Notice, Picture, Source
+from edgetrain.device.lines import instance_of
+from edgetrain.errors import DataFileInvalid, InputInvalid
+from edgetrain.prediction.images import Photograph
+from edgetrain.prediction.predictor import Predictor
+from edgetrain.prediction.reading import ARRAY_ENDINGS, JSON_ENDINGS, instances_in_file, read_file
+from edgetrain.tables import sheets
+from edgetrain.tables.reading import Reading
+from edgetrain.tables.table import Table
+from edgetrain.text.folders import files_below
+
+PICTURE_ENDINGS: Final = frozenset(own_formats())
+#: The files of a folder that are read. A `.txt` file is more often a description than a table.
+ENDINGS: Final = PICTURE_ENDINGS | {*ARRAY_ENDINGS, *JSON_ENDINGS, *sheets.ENDINGS} - {".txt"}
+#: Files that are renamed when they are complete.
+UNFINISHED_ENDINGS: Final = frozenset({".part", ".partial", ".tmp", ".temp", ".crdownload"})
+#: After so many seconds without a change, a file's last line does not wait for its line end.
+QUIET_SECONDS: Final = 5.0
+#: The most kinds of skipped files that are named.
+MAX_NOTICES: Final = 100
+
+
+class Files(Source):
+    """A file, or the files below a folder with one of the `endings`, by name. A file that is written again counts as new.
+
+    With `answered`, it continues where an earlier start has stopped. It does not look into the `excluded` folders.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        endings: frozenset[str] = ENDINGS,
+        *,
+        is_watched: bool = True,
+        answered: Answered | None = None,
+        pause: float = LOOK_SECONDS,
+        reading: Reading | None = None,
+        excluded: Collection[Path] = (),
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._path, self._endings, self._is_watched, self._answered = path, endings, is_watched, answered
+        self._reading, self._excluded, self._clock = reading or Reading(), {one.resolve() for one in excluded}, clock
+        self._seen: dict[str, Progress] = {}
+        #: The texts, each with the time at which its last change was seen.
+        self._growing: dict[str, tuple[GrowingFile, float]] = {}
+        #: The endings and the faults of folders that were named.
+        self._named: set[str] = set()
+        self._is_first, self.pause, self.ends_by_itself = True, pause, not is_watched
+
+    def read(self, predictor: Predictor, *, is_last: bool = False) -> Iterator[Input]:
+        """See `Source`."""
+        files = {self._path.name: self._path}
+        if self._path.is_dir():
+            files, problems = self._list()
+            yield from problems
+        if self._is_first:
+            self._is_first = False
+            self._seen = {} if self._answered is None else self._answered.load(files)
+        self._seen = {name: progress for name, progress in self._seen.items() if name in files}
+        self._growing = {name: file for name, file in self._growing.items() if name in files}
+        if self._answered is not None:
+            self._answered.keep_only(files)
+        for name, path in sorted(files.items()):
+            try:
+                yield from self._news(predictor, name, path, is_last=is_last)
+            except OSError as error:
+                if not (self._is_watched and isinstance(error, FileNotFoundError)):  # else it was deleted meanwhile
+                    yield InputInvalid(f"{name} cannot be read: {error.strerror or error}")
+        self.has_ended = not self._is_watched
+
+    def _list(self) -> tuple[dict[str, Path], list[Input]]:
+        """Return the files to read by their names, and a message for each new kind of thing that is not read."""
+        files, faults, problems = dict[str, Path](), list[DataFileInvalid](), dict[str, Input]()
+        for path in files_below(self._path, excluded=self._excluded, faults=faults):
+            name, ending = path.relative_to(self._path).as_posix(), path.suffix.lower()
+            if ending in self._endings:
+                files[name] = path
+            elif ending in video.ENDINGS:
+                problems.setdefault(
+                    ending, InputInvalid(str(video.not_mjpeg(f"{name} is a video file", str(path), then="--input")))
+                )
+            elif ending not in UNFINISHED_ENDINGS:
+                kind = f"that end in {ending}" if ending else "without an ending"
+                problems.setdefault(ending, Notice(f"{name} is skipped, like all files {kind}"))
+        problems |= {str(fault): InputInvalid(str(fault)) for fault in faults}
+        new = [key for key in problems if key not in self._named][: MAX_NOTICES - len(self._named)]
+        self._named.update(new)
+        return files, [problems[key] for key in new]
+
+    def _news(self, predictor: Predictor, name: str, path: Path, *, is_last: bool) -> Iterator[Input]:
+        """Yield what a file has, if it has changed, or if its last line has waited long enough."""
+        about, before = path.stat(), self._seen.get(name)
+        now = Progress(about.st_mtime_ns, about.st_size)
+        is_new = before is None or before[:2] != now[:2]
+        if is_new:
+            self._seen[name] = now
+            # If a later start continues, a text may still grow.
+            is_finished = (is_last and self._answered is None) or not self._is_watched
+            try:
+                yield from self._read(predictor, name, path, before, is_last=is_finished)
+            except InputInvalid as error:
+                yield error
+        if name not in self._growing:
+            if is_new:
+                self._record(name, now)
+            return
+        growing, changed_at = self._growing[name]
+        was_waiting = growing.is_waiting
+        is_quiet = (time.time() - about.st_mtime if is_last else self._clock() - changed_at) >= QUIET_SECONDS
+        if was_waiting and (is_quiet or is_last):
+            yield from growing.settle(predictor, is_quiet=is_quiet)
+        if not growing.is_waiting and (is_new or was_waiting):
+            self._record(name, growing.progress._replace(changed_ns=now.changed_ns, size=now.size))
+
+    def _record(self, name: str, progress: Progress) -> None:
+        if self._answered is not None:
+            self._answered.record(name, progress)
+
+    def _read(
+        self, predictor: Predictor, name: str, path: Path, before: Progress | None, *, is_last: bool
+    ) -> Iterator[Input]:
+        ending = path.suffix.lower()
+        if ending in PICTURE_ENDINGS:
+            if (size := path.stat().st_size) > limits.PHOTOGRAPH_BYTES:
+                raise InputInvalid(f"{name} has {size:,} bytes: expected at most {limits.PHOTOGRAPH_BYTES:,}")
+            yield Picture(name, Photograph(path.read_bytes()))
+        elif ending == ".json":
+            for row, instance in enumerate(instances_in_file(path)):
+                yield instance_of(predictor, instance, self._reading, name, "row", row)
+        elif ending in JSON_LINES_ENDINGS or (
+            ending not in ARRAY_ENDINGS and predictor.form is not None and sheets.is_text(path)
+        ):
+            known = self._growing.get(name)
+            file = (
+                known[0]
+                if known
+                else GrowingFile(path, name, self._reading, before, lambda done: self._record(name, done))
+            )
+            self._growing[name] = file, self._clock()
+            is_empty = True
+            for part in file.read(predictor, is_last=is_last):
+                is_empty = is_empty and isinstance(part, Notice)
+                yield part
+            if is_last and is_empty and known is None:
+                raise InputInvalid(f"{name} has no rows: expected at least one")
+        else:
+            self._growing.pop(name, None)  # a workbook that was still empty looked like text
+            inputs = read_file(predictor, path, self._reading)
+            if isinstance(inputs, Table):
+                yield Instances(name, "row", tuple(inputs.lines.tolist()), replace(inputs, where=name))
+            else:
+                yield Instances(name, "row", tuple(range(len(inputs))), np.asarray(inputs))

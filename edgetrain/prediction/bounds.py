@@ -1,0 +1,100 @@
+"""Refuse a request that is too large, before the work that it would cause. All functions raise `InputInvalid`."""
+
+import io
+import math
+import re
+from collections.abc import Sequence
+from tokenize import TokenError
+from typing import Any, Final
+
+import numpy as np
+
+from edgetrain import limits
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.detection.structure import essence
+from edgetrain.errors import InputInvalid
+from edgetrain.prediction.refusals import TOO_LARGE, as_input_invalid, taken_in_words
+from edgetrain.tables.sheets import TooWide
+
+#: Lines of a CSV file that may not be rows: its header, remarks, blank lines.
+OTHER_LINES: Final = 100
+ESCAPES: Final = re.compile(rb"\\.", re.DOTALL)
+
+
+def max_columns(interface: ModelInterface) -> int:
+    """Return how many columns a row may have."""
+    return len(interface.columns) + limits.PREDICTION_OTHER_COLUMNS
+
+
+def check_bytes(body: bytes) -> None:
+    """Check the size of a body."""
+    if len(body) > limits.PREDICTION_BYTES:
+        raise _too_large(f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
+
+
+def check_count(interface: ModelInterface, count: int, what: str) -> None:
+    """Check the number of instances."""
+    if count > interface.most_instances:
+        raise _too_large(
+            f"the body has {count:,} {what}: expected at most {interface.most_instances:,}; send them in several requests"
+        )
+
+
+def check_lines(interface: ModelInterface, body: bytes) -> None:
+    """Refuse text with far more lines than a request may have rows."""
+    if (lines := max(body.count(b"\n"), body.count(b"\r"))) > 2 * interface.most_instances + OTHER_LINES:
+        check_count(interface, lines, "lines")
+
+
+def check_nesting(text: str) -> None:
+    """Check the depth of lists and objects in JSON."""
+    if text.count("[") + text.count("{") <= limits.PREDICTION_NESTING:
+        return
+    codes = np.frombuffer(ESCAPES.sub(b"", text.encode(errors="replace")), np.uint8)
+    steps = np.isin(codes, [*b"[{"]).astype(np.int8) - np.isin(codes, [*b"]}"])
+    steps[np.logical_xor.accumulate(codes == ord('"'))] = 0
+    if (depth := int(steps.cumsum(dtype=np.int32).max())) > limits.PREDICTION_NESTING:
+        raise _too_large(
+            f"the body has {depth:,} levels of lists and objects: expected at most {limits.PREDICTION_NESTING}"
+        )
+
+
+def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:
+    """Check the number of instances in parsed JSON, and that of each row's columns."""
+    are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
+    check_count(interface, len(instances), "arrays" if are_arrays else taken_in_words(interface))
+    for row, instance in enumerate(instances):
+        if isinstance(instance, dict) and len(instance) > max_columns(interface):
+            raise _too_large(str(TooWide(f"instances, row {row}", len(instance), max_columns(interface))))
+
+
+def check_array(body: bytes) -> None:
+    """Refuse an `.npy` file whose header announces more than it has, and an archive, which may be compressed."""
+    file = io.BytesIO(body)
+    try:
+        is_first_version = np.lib.format.read_magic(file) == (1, 0)
+        read = np.lib.format.read_array_header_1_0 if is_first_version else np.lib.format.read_array_header_2_0
+        shape, _, kind = read(file)
+    except (ValueError, SyntaxError, TokenError) as error:
+        raise InputInvalid(
+            "the body cannot be read: expected an array of numbers that NumPy has saved as .npy"
+        ) from error
+    if (size := math.prod(shape) * max(kind.itemsize, 1)) > limits.PREDICTION_BYTES:
+        raise _too_large(f"the array has {size:,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
+
+
+def check_pixels(images: Sequence[Any]) -> None:
+    """Check the pixels of several images together, by their headers. The decoder checks each of them."""
+    pixels = 0
+    for row, body in enumerate(images if len(images) > 1 else ()):
+        with as_input_invalid(f"the input, row {row}"):
+            header = essence(body)
+        pixels += header.width * header.height
+    if pixels > limits.PREDICTION_PIXELS:
+        raise _too_large(
+            f"the images have {pixels:,} pixels: expected at most {limits.PREDICTION_PIXELS:,} together; send them in several requests"
+        )
+
+
+def _too_large(message: str) -> InputInvalid:
+    return InputInvalid(message, code=TOO_LARGE)

@@ -1,0 +1,49 @@
+"""Convert an image into a model's example. Every entrance does it here."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import numpy.typing as npt
+
+from edgetrain.contracts.predictions import ModelInterface
+from edgetrain.prediction.characters import draw_character
+
+if TYPE_CHECKING:
+    from edgetrain.detection.pictures import OwnImage
+
+Array = npt.NDArray[Any]
+
+
+def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | Array") -> Array:
+    """Return the example that training would make of an image.
+
+    Raises:
+        PictureInvalid: it is not an image, is damaged, or is too large.
+    """
+    # These import Pillow, which functions that only measure lack.
+    from edgetrain.detection.examples import example_of
+    from edgetrain.detection.pictures import read_rgb
+
+    if interface.ink is None and interface.kind != "detection":
+        return example_of(image, interface.shape)[0]
+    rgb = image if isinstance(image, np.ndarray) else read_rgb(image)
+    if interface.ink is None:
+        return example_of(rgb, interface.shape)[0]
+    return draw_character(rgb, interface.shape, *interface.ink).astype(np.float32)
+
+
+class Photograph:
+    """The bytes of an image's file, which its owner trusts. It keeps its example, so that another thread can decode it beforehand."""
+
+    def __init__(self, body: bytes) -> None:
+        self.body = body
+        self._decoded: tuple[ModelInterface, Array] | None = None
+
+    def example(self, interface: ModelInterface) -> Array:
+        """Return the result of `image_example`."""
+        from edgetrain.detection.pictures import OwnImage
+
+        if self._decoded is None or self._decoded[0] is not interface:
+            self._decoded = interface, image_example(interface, OwnImage(self.body))
+        return self._decoded[1]

@@ -1,0 +1,25 @@
+"""Ask a predictor as a device does, without an API."""
+
+from types import SimpleNamespace
+
+from edgetrain.device.choice import Choice
+from edgetrain.device.device import Device
+from edgetrain.device.doubts import Doubts
+from edgetrain.device.models import Running
+from edgetrain.device.running import Pauses, Runner
+
+
+def ask_device(predictor, source, *, is_last=True):
+    """Return the lines and the messages with which a device answers what a source has now."""
+    running, lines, messages = Running(1, "", predictor, Doubts(None)), [], []
+    device = Device(
+        task=predictor.interface.task,
+        api=None,
+        models=SimpleNamespace(running=running, predict=running.answer),
+        queue=None,
+        choice=Choice.of("none"),
+        say=messages.append,
+        clock=lambda: 0.0,
+    )
+    Runner(device, source, pauses=Pauses(), tell=lines.append, say=messages.append)._look(is_last=is_last)
+    return lines, messages

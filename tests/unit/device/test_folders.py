@@ -1,0 +1,173 @@
+"""A device accounts for every file and line of a watched folder, and decodes images as `predict` does."""
+
+import io
+import os
+
+import numpy as np
+import pytest
+from PIL import Image
+
+import edgetrain
+from edgetrain.device.answered import Answered
+from edgetrain.device.cameras import PipedCamera
+from edgetrain.device.disk import Disk
+from edgetrain.device.folders import QUIET_SECONDS, Files
+from edgetrain.device.sources import StandardInput
+from edgetrain.prediction.predictor import Predictor
+from edgetrain.prediction.reading import read_body
+from tests.helpers.entrances import ask_device
+from tests.helpers.fakes.predictors import spec_for, use_matrices, write_pumps, write_version
+
+HEADER = "Heat,Line,Age\n"
+
+
+@pytest.fixture
+def pumps(monkeypatch, tmp_path):
+    use_matrices(monkeypatch)
+    return Predictor(write_pumps(tmp_path / "model"))
+
+
+@pytest.fixture
+def folder(tmp_path):
+    (tmp_path / "in").mkdir()
+    return tmp_path / "in"
+
+
+class Watching:
+    """A watched folder with a clock."""
+
+    def __init__(self, predictor, folder):
+        self.now, self.predictor = 0.0, predictor
+        self.source = Files(folder, clock=lambda: self.now)
+
+    def look(self, seconds=0.0):
+        self.now += seconds
+        lines, messages = ask_device(self.predictor, self.source, is_last=False)
+        return [(line["line"], line["values"]["age"]) for line in lines], messages
+
+
+def append(file, text):
+    with file.open("a", newline="") as opened:
+        opened.write(text)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'Note,Heat,Line,Age\n"two\nlines",1,A,5\nx,2,B,6\n',
+        "Heat,Line,Age\n1,A,5,\n2,B,6,\n",
+        '"Heat","Line","Age"\n"1",1,"A",5\n"2",2,"B",6\n',
+        "# Heat,Line,Age\n1,A,5\n2,B,6\n",
+        "sep=;\r\nHeat;Line;Age\r\n1,025;A;5\r\n2;B;6\r\n",
+        "Heat Line Age\n1 A 5\n2 B 6\n",
+    ],
+)
+@pytest.mark.parametrize("step", [3, 1_000])
+def test_a_growing_file_is_read_as_predict_reads_it(pumps, folder, tmp_path, text, step):
+    watching, answered = Watching(pumps, folder), []
+    for at in range(0, len(text), step):
+        append(folder / "a.csv", text[at : at + step])
+        rows, messages = watching.look()
+        assert all(message.startswith(("Skipped the column", "Skipped lines above")) for message in messages)
+        answered += rows
+    lines = edgetrain.predict(tmp_path / "model", folder / "a.csv").lines.tolist()
+    assert answered == [*zip(lines, [5, 6], strict=True)]
+
+
+def test_a_stray_quote_costs_only_its_own_row(pumps, folder):
+    (folder / "a.csv").write_text(HEADER + '1,"A,5\n2,B,6\n')
+    assert Watching(pumps, folder).look() == ([(3, 6)], ["a.csv, line 2 has a quote that is not closed"])
+
+
+@pytest.mark.parametrize(
+    ("name", "text"), [("a.csv", HEADER + "1,A,5"), ("a.jsonl", '\n{"Heat": 1, "Line": "A", "Age": 5}')]
+)
+def test_the_last_line_of_a_file_that_came_whole_is_answered_once(pumps, folder, name, text):
+    watching = Watching(pumps, folder)
+    (folder / name).write_text(text)
+    assert watching.look() == ([], [])
+    rows, (message,) = watching.look(QUIET_SECONDS)
+    assert (rows, message.startswith(f"{name}, line 2 has no line end")) == ([(2, 5)], True)
+    append(folder / name, "\n")
+    assert watching.look() == watching.look(QUIET_SECONDS) == ([], [])
+
+
+def test_a_writer_that_pauses_within_a_number(pumps, folder):
+    watching, file = Watching(pumps, folder), folder / "a.csv"
+    file.write_text(HEADER + "1,A,5")
+    watching.look()
+    assert watching.look(QUIET_SECONDS)[0] == [(2, 5)]
+    append(file, "1\n2,A,6")
+    assert watching.look() == ([(2, 51)], ["a.csv, line 2 has grown since it was answered, and is answered again"])
+    assert watching.look(QUIET_SECONDS) == (
+        [],
+        ["a.csv, line 3 is not complete: it is answered when it gets its line end"],
+    )
+    assert watching.look(QUIET_SECONDS) == ([], [])
+    append(file, "2\n")
+    assert watching.look() == ([(3, 62)], [])
+
+
+def test_a_start_that_resumes_answers_a_last_line_once(pumps, folder, tmp_path):
+    def start():
+        lines, messages = ask_device(pumps, Files(folder, answered=Answered(tmp_path, folder, Disk(), lambda _: None)))
+        return [line["line"] for line in lines], len(messages)
+
+    (file := folder / "a.csv").write_text(HEADER + "1,A,5\n2,A,6")
+    assert start() == ([2], 1), "it says that the last line waits"
+    os.utime(file, (1, 1))
+    assert start() == ([3], 1)
+    assert start() == ([], 0)
+    append(file, "\n3,A,7\n")
+    assert start() == ([4], 0)
+
+
+def test_subfolders_are_read_and_other_files_are_named(pumps, folder):
+    for name in (
+        "05/a.csv",
+        "06/a.csv",
+        "own/a.csv",
+        ".hidden/a.csv",
+        "05/b.csv.part",
+        "05/b.pdf",
+        "06/c.pdf",
+        "d.mp4",
+    ):
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(HEADER + "1,A,5\n")
+    source = Files(folder, excluded=[folder / "own"])
+    lines, (video, other) = ask_device(pumps, source)
+    assert [line["file"] for line in lines] == ["05/a.csv", "06/a.csv"]
+    assert (video.split(",")[0], other) == (
+        "d.mp4 is a video file",
+        "05/b.pdf is skipped, like all files that end in .pdf",
+    )
+    assert ask_device(pumps, source) == ([], [])
+
+
+@pytest.mark.parametrize("kind", ["deep.png", "plain.png", "large.jpg", "stray.jpg", "deep.tif"])
+def test_every_entrance_decodes_an_image_alike(monkeypatch, folder, tmp_path, kind):
+    use_matrices(monkeypatch)
+    draws = np.random.default_rng(0)
+    version = write_version(
+        tmp_path / "model", spec_for((4, 4, 1), ("sum",), "regression", x_range=[0, 255]), draws.random((16, 1))
+    )
+    pixels = (
+        draws.integers(500, 700, (64, 80), np.uint16)
+        if "deep" in kind
+        else draws.integers(0, 255, (64, 80, 3), np.uint8)
+    )
+    Image.fromarray(pixels).save(file := folder / kind)
+    if kind == "stray.jpg":
+        file.write_bytes(file.read_bytes().replace(b"\xff\xdb", b"\0\xff\xdb", 1))
+    predictor, body = Predictor(version), file.read_bytes()
+    wanted = edgetrain.predict(version, file).values.item()
+    sources, found = [Files(folder)], [edgetrain.predict(version, body).values.item()]
+    if not kind.endswith(".tif"):
+        sources += [StandardInput(io.BytesIO(body)), PipedCamera(io.BytesIO(body), None)]
+        found.append(predictor.predict(read_body(predictor, body, "image/png")).values.item())
+    for source in sources:
+        (line,), _ = ask_device(predictor, source)
+        source.close()
+        found.append(line["values"]["sum"])
+    assert found == pytest.approx([wanted] * len(found), rel=1e-6)
