@@ -50,8 +50,8 @@ class CameraUrl:
         self._session.trust_env = False  # it would send requests for the local network to a proxy, and read ~/.netrc
         trusted = ssl.get_default_verify_paths()
         self._session.verify = trusted.cafile or trusted.capath or True
-        #: The way of authentication that the camera has accepted last.
-        self._auth = self._ways("")[0]
+        #: The way of authentication that the camera has accepted last. The password is not sent before it is needed.
+        self._auth: Any = None
 
     def pieces(self, seconds: float) -> Generator[bytes, None, None]:
         """Request the URL, and yield the answer's bytes as soon as they arrive.
@@ -103,11 +103,17 @@ class CameraUrl:
     def _authenticate(self, url: str, seconds: float) -> "requests.Response":
         """Request a URL in the way that was accepted last, and then in those that the camera asks for."""
         reply = self._get(url, self._auth, seconds)
+        is_page = reply.headers.get("Content-Type", "").startswith("text/html")
+        # Some cameras ask for the password with another status, or with a page for signing in.
+        is_refused = reply.status_code == UNAUTHORIZED or (
+            self._auth is None and not reply.is_redirect and (is_page or not reply.ok)
+        )
         for auth in self._ways(reply.headers.get("WWW-Authenticate", "")):
-            if reply.status_code == UNAUTHORIZED and auth != self._auth:
+            if is_refused and auth != self._auth:
                 reply.close()
                 reply = self._get(url, auth, seconds)
-                self._auth = self._auth if reply.status_code == UNAUTHORIZED else auth
+                is_refused = reply.status_code == UNAUTHORIZED
+                self._auth = self._auth if is_refused else auth
         return reply
 
     def _ways(self, challenge: str) -> list[Any]:
@@ -115,7 +121,7 @@ class CameraUrl:
         from requests.auth import HTTPBasicAuth, HTTPDigestAuth
 
         if self._account is None:
-            return [None]
+            return []
         user, _, password = self._account.partition(":")
         if "digest" in challenge.lower():
             return [HTTPDigestAuth(unquote(user), unquote(password))]

@@ -80,6 +80,7 @@ def test_any_password_typed_or_encoded(camera, way, password):
     for written in (password, quote(password, safe="")):
         url = f"http://cam:{written}@{camera.host}/{way}"
         assert fetch(url) == IMAGE
+        assert any(given.startswith("Basic") for given in camera.seen) == (way == "utf-8")
         assert without_password(url) == f"http://USER:PASSWORD@{camera.host}/{way}"
 
 
@@ -87,7 +88,7 @@ def test_an_older_camera_and_a_wrong_password(camera):
     camera.password = "tür"
     url = CameraUrl(f"http://cam:tür@{camera.host}/latin-1?mail=a@b")
     assert [b"".join(url.pieces(5)) for _ in range(2)] == [IMAGE] * 2
-    assert len(camera.seen) == 3, "the way that worked is remembered"
+    assert len(camera.seen) == 4, "the way that worked is remembered"
     for way in ("utf-8", "MD5"):
         with pytest.raises(ApiUnavailable, match="status 401: check user and password"):
             fetch(f"http://cam:wrong@{camera.host}/{way}")
@@ -96,7 +97,7 @@ def test_an_older_camera_and_a_wrong_password(camera):
 def test_a_redirect_takes_the_password_to_no_other_host(camera):
     with pytest.raises(ApiUnavailable, match="status 401"):
         fetch(f"http://cam:secret@{camera.host}/to/http://localhost:{camera.server_port}/utf-8")
-    assert [bool(given) for given in camera.seen] == [True, False]
+    assert camera.seen == ["", ""]
     with pytest.raises(ApiUnavailable, match="redirects more than 5 times"):
         fetch(f"http://{camera.host}/to/")
 
