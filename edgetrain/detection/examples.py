@@ -6,7 +6,7 @@ from typing import Any, Final
 import numpy as np
 import numpy.typing as npt
 
-from edgetrain.detection.pictures import ImageFile, Rgb, read_pixels, resize, resize_levels
+from edgetrain.detection.pictures import ImageFile, Rgb, read_pixels, resize
 
 COLOURED: Final = 3
 
@@ -18,8 +18,9 @@ def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArra
         PictureInvalid: see `read_pixels`.
     """
     height, width, colours = shape
-    pixels: npt.NDArray[Any] = image if isinstance(image, np.ndarray) else read_pixels(image)
+    pixels: npt.NDArray[Any] = (
+        resize(image, height, width) if isinstance(image, np.ndarray) else read_pixels(image, (height, width))
+    )
     if pixels.ndim < COLOURED:
-        return resize_levels(pixels, height, width)[..., None].repeat(colours, axis=2), True
-    rgb = resize(pixels, height, width)
-    return rgb if colours == COLOURED else rgb.mean(axis=2, keepdims=True), False
+        return pixels[..., None].repeat(colours, axis=2), True
+    return pixels if colours == COLOURED else pixels.mean(axis=2, keepdims=True), False

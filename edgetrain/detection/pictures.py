@@ -36,7 +36,6 @@ __all__ = [
     "read_pixels",
     "read_rgb",
     "resize",
-    "resize_levels",
     "shrink",
     "to_jpeg",
 ]
@@ -120,17 +119,19 @@ def read_picture(body: bytes) -> Picture:
     return Picture(np.asarray(_rgb(_decode(open_image(source)))), source.media_type)
 
 
-def read_rgb(file: ImageFile) -> Rgb:
+def read_rgb(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb:
     """Decode an image, upright (EXIF) and in RGB. Transparent pixels become white, 16 bits per channel become 8.
+
+    With a `size` (height, width), it is stretched as by `resize`, in half the time of two calls.
 
     Raises:
         PictureInvalid: it is not an image, is damaged, or exceeds the `limits`; `code` says which.
     """
     with _open_file(file) as image:
-        return np.asarray(_rgb(_decode(image)))
+        return np.asarray(_stretch(_rgb(_decode(image)), size))
 
 
-def read_pixels(file: ImageFile) -> Rgb | Levels:
+def read_pixels(file: ImageFile, size: tuple[int, int] | None = None) -> Rgb | Levels:
     """Do the same as `read_rgb`, but return a grey image with more than 8 bits as `Levels`, without rounding or clipping.
 
     Whole numbers are divided by 256, and floats stay. The scale never depends on the pixels, so it is the same for all clients.
@@ -141,11 +142,16 @@ def read_pixels(file: ImageFile) -> Rgb | Levels:
     with _open_file(file) as opened:
         image = _decode(opened)
         if not image.mode.startswith(DEEP_MODES):
-            return np.asarray(_rgb(image))
+            return np.asarray(_stretch(_rgb(image), size))
         levels = np.asarray(image, np.float32)
         if not np.isfinite(levels).all():
             raise PictureInvalid("a pixel is NaN or infinite: expected numbers")
-        return levels if image.mode == "F" else levels / np.float32(256)
+        levels = levels if image.mode == "F" else levels / np.float32(256)
+        return (
+            levels
+            if size is None
+            else np.asarray(Image.fromarray(levels).resize(size[::-1], Image.Resampling.BILINEAR))
+        )
 
 
 def read_own_header(path: Path) -> tuple[tuple[int, int], bool]:
@@ -166,11 +172,6 @@ def _decode(image: Image.Image) -> Image.Image:
     if max(image.size) > limits.PICTURE_SIDE:
         image.draft(None, fitting(image.size, limits.DETECTION_SIDE))
     return _upright(_loaded(image), orientation_of(image))
-
-
-def resize_levels(levels: Levels, height: int, width: int) -> Levels:
-    """Stretch `levels` to [height, width], with the method of `resize`."""
-    return np.asarray(Image.fromarray(levels).resize((width, height), Image.Resampling.BILINEAR))
 
 
 def is_deep(start: bytes) -> bool:
@@ -259,9 +260,17 @@ def resize(rgb: Rgb, height: int, width: int) -> Rgb:
         w_j = max(0, 1 - |(j - centre + 0.5) / reach|) for first <= j < last, divided by their sum, in float64
         k_j = trunc(w_j * 2^22 + 0.5);  pixel = clip((2^21 + sum_j k_j * pixel_j) >> 22, 0, 255)
     """
-    # One pass at a time, because Pillow's order of the passes depends on its version and on the sizes.
-    stretched = Image.fromarray(rgb).resize((width, rgb.shape[0]), Image.Resampling.BILINEAR)
-    return np.asarray(stretched.resize((width, height), Image.Resampling.BILINEAR))
+    return np.asarray(_stretch(Image.fromarray(rgb), (height, width)))
+
+
+def _stretch(image: Image.Image, size: tuple[int, int] | None) -> Image.Image:
+    """Stretch an image to (height, width) one pass at a time, because Pillow's order of the passes depends on its version and the sizes."""
+    if size is None:
+        return image
+    height, width = size
+    return image.resize((width, image.height), Image.Resampling.BILINEAR).resize(
+        (width, height), Image.Resampling.BILINEAR
+    )
 
 
 def to_jpeg(image: Image.Image) -> bytes:

@@ -25,12 +25,12 @@ def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | A
     from edgetrain.detection.examples import example_of
     from edgetrain.detection.pictures import read_rgb
 
-    if interface.ink is None and interface.kind != "detection":
-        return example_of(image, interface.shape)[0]
-    rgb = image if isinstance(image, np.ndarray) else read_rgb(image)
-    if interface.ink is None:
-        return example_of(rgb, interface.shape)[0]
-    return draw_character(rgb, interface.shape, *interface.ink).astype(np.float32)
+    if interface.ink is not None:
+        rgb = image if isinstance(image, np.ndarray) else read_rgb(image)
+        return draw_character(rgb, interface.shape, *interface.ink).astype(np.float32)
+    if interface.kind == "detection" and not isinstance(image, np.ndarray):  # detectors learn from 8 bits
+        return read_rgb(image, (interface.shape[0], interface.shape[1]))
+    return example_of(image, interface.shape)[0]
 
 
 class Photograph:

@@ -192,9 +192,8 @@ def _table_for(
     interface: ModelInterface, form: Form | None, path: Path, reading: Reading, body: bytes | None = None
 ) -> Table:
     if form is None:
-        raise not_taken(
-            interface, "a table" if body is not None else f"{path.name}, which is neither an array nor an image"
-        )
+        sent = "a table, nor an image that is neither JPEG nor PNG" if interface.takes == "pictures" else "a table"
+        raise not_taken(interface, f"{path.name}, which is neither an array nor an image" if body is None else sent)
     with as_input_invalid():
         max_columns = None if body is None else bounds.max_columns(interface)
         return form.unlabelled(read_table(path, form.request(reading), body, max_columns=max_columns))

@@ -35,6 +35,7 @@ from edgetrain.tables.dates import (
 )
 from edgetrain.tables.marks import MarkRule, find_readings
 from edgetrain.tables.table import Table, or_decimal_mark, words_of
+from edgetrain.tables.totals import WORDS as TOTALS
 from edgetrain.text.answers import EVERY, answers_among, place_answers, same_answers
 from edgetrain.text.classes import SHOWN, listed, plain
 from edgetrain.text.numbers import Cell
@@ -235,7 +236,8 @@ def _read_each(
         try:
             values[at] = read(cell)
         except _CellInvalid as error:
-            raise DataFileInvalid(f"{table.cell(int((codes == at).argmax()), place)}{error}") from None
+            ending = ": remove this row if it is a total" if TOTALS.fullmatch(text_of(cell)) else error
+            raise DataFileInvalid(f"{table.cell(int((codes == at).argmax()), place)}{ending}") from None
     return values
 
 

@@ -186,6 +186,8 @@ def test_an_order_of_dates_that_training_has_not_shown_is_not_guessed(tmp_path):
         assert read_cell(tmp_path, column, cell, date_order="day-first") == years(2023, 2, 7)
     with pytest.raises(UsageError, match="it is '06:00': expected a date with this time"):
         read_cell(tmp_path, unknown, "06:00")
+    with pytest.raises(UsageError, match="it is 'Total': remove this row if it is a total"):
+        read_cell(tmp_path, unknown, "Total")
 
 
 def test_each_entrance_names_its_own_remedy(tmp_path):
