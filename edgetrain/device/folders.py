@@ -27,6 +27,7 @@ from edgetrain.text.folders import files_below
 PICTURE_ENDINGS: Final = frozenset(own_formats())
 #: The files of a folder that are read. A `.txt` file is more often a description than a table.
 ENDINGS: Final = PICTURE_ENDINGS | {*ARRAY_ENDINGS, *JSON_ENDINGS, *sheets.ENDINGS} - {".txt"}
+BINARY_ENDINGS: Final = frozenset({*ARRAY_ENDINGS, ".xlsx", ".xls", ".xlsm", ".ods", ".parquet"})
 #: Files that are renamed when they are complete.
 UNFINISHED_ENDINGS: Final = frozenset({".part", ".partial", ".tmp", ".temp", ".crdownload"})
 #: After so many seconds without a change, a file's last line does not wait for its line end.
@@ -143,7 +144,7 @@ class Files(Source):
             for row, instance in enumerate(instances_in_file(path)):
                 yield instance_of(predictor, instance, self._reading, name, "row", row)
         elif ending in JSON_LINES_ENDINGS or (
-            ending not in ARRAY_ENDINGS and predictor.form is not None and sheets.is_text(path)
+            ending not in BINARY_ENDINGS and predictor.form is not None and sheets.is_text(path)
         ):
             known = self._growing.get(name)
             file = (
@@ -159,9 +160,14 @@ class Files(Source):
             if is_last and is_empty and known is None:
                 raise InputInvalid(f"{name} has no rows: expected at least one")
         else:
-            self._growing.pop(name, None)  # a workbook that was still empty looked like text
+            self._growing.pop(name, None)  # a workbook with the name of a text looked like one while it was empty
             inputs = read_file(predictor, path, self._reading)
             if isinstance(inputs, Table):
-                yield Instances(name, "row", tuple(inputs.lines.tolist()), replace(inputs, where=name))
+                yield Instances(
+                    name,
+                    "line" if inputs.unit == "line" else "row",
+                    tuple(inputs.lines.tolist()),
+                    replace(inputs, where=name),
+                )
             else:
                 yield Instances(name, "row", tuple(range(len(inputs))), np.asarray(inputs))

@@ -32,7 +32,7 @@ TEST, VALIDATION, TRAINING = slice(20), slice(20, 35), slice(35, 60)
 def as_detector(world: Federation, run: RunRecord) -> None:
     """Give the toy task the images of a detector whose answers are its input."""
     _, x, y = detections()
-    world.runs.delete(list(world.runs.versions(keys.round_quality(run.run_id, 1))))  # the classifier's
+    world.stores.runs.delete(list(world.stores.runs.versions(keys.round_quality(run.run_id, 1))))  # the classifier's
 
     def put(key: str, rows: slice) -> FileEntry:
         body = weights.encode({"x": x[rows], "y": y[rows]})
