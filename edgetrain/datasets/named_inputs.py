@@ -18,7 +18,7 @@ from edgetrain.tables.columns import Columns, Number
 from edgetrain.tables.examples import note_unused
 from edgetrain.tables.table import table_of_frame
 from edgetrain.tasks.base import Task, columns_of
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 from edgetrain.text.remarks import Remarks
 
 

@@ -24,8 +24,8 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.examples import array_names
 from edgetrain.tables.sheets import ENDINGS
 from edgetrain.tasks.base import Task
-from edgetrain.text.classes import plain
 from edgetrain.text.folders import files_below
+from edgetrain.text.names import plain
 from edgetrain.text.option_words import option
 
 if TYPE_CHECKING:

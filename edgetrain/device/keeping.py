@@ -26,8 +26,9 @@ from edgetrain.device.disk import UNFINISHED, Disk, write_file
 from edgetrain.device.kept_apart import mark
 from edgetrain.device.scenes import Scenes, sights_of
 from edgetrain.errors import PictureInvalid, UsageError
-from edgetrain.text.classes import Classes, listed, plain
+from edgetrain.text.classes import Classes
 from edgetrain.text.folders import HIDDEN, METADATA
+from edgetrain.text.names import listed, plain
 
 CLASSES_FILE: Final = "classes.txt"
 #: The beginning of the names of unfinished files, which hides them from labelling tools and from `device train`.

@@ -12,7 +12,7 @@ from edgetrain.errors import DataFileInvalid, InputInvalid
 from edgetrain.tables.examples import Form
 from edgetrain.tables.reading import Layout, Reading, build_table, find_layout, select_rows
 from edgetrain.tables.sheets import Row, split_cells
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 
 #: A line's number from 1, and its text without the line end.
 Line = tuple[int, str]

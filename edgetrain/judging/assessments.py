@@ -8,8 +8,8 @@ from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import ACCURACIES, main_metric, noise_words
 from edgetrain.contracts.quality import Verdict
 from edgetrain.detection.verdicts import TESTED_BY
-from edgetrain.text.classes import listed
 from edgetrain.text.figures import counted, format_metric, name_metric
+from edgetrain.text.names import listed
 
 #: The metrics by which a model is compared with the constant answer if the task's first one is not among them, in this order.
 STANDARD: Final = ("balanced_accuracy", "accuracy", "root_mean_squared_error")

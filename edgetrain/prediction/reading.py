@@ -27,9 +27,9 @@ from edgetrain.runtime.examples import expected_number, first_outside
 from edgetrain.tables.examples import Form
 from edgetrain.tables.reading import Reading, read_table
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import listed, plain
 from edgetrain.text.decoding import decode
 from edgetrain.text.json_text import JsonInvalid, parse_json
+from edgetrain.text.names import listed, plain
 from edgetrain.text.option_words import worded
 from edgetrain.text.printable import shortened
 

@@ -8,7 +8,7 @@ from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataFileInvalid, InputInvalid, PictureInvalid
 from edgetrain.prediction.interfaces import is_like_picture
 from edgetrain.tables.sheets import TooWide
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 from edgetrain.text.option_words import as_flag
 
 TOO_LARGE: Final = "input_too_large"

@@ -37,7 +37,7 @@ from edgetrain.tables.persons import person_keys
 from edgetrain.tables.survey import SPANS, ColumnSurvey, date_parts
 from edgetrain.tables.table import Table, words_of
 from edgetrain.tables.values import DateRule, read_seconds
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.remarks import Remarks
 
 #: A column's position in each of the site's tables.

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from edgetrain.tables.inputs import ID
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.values import ANSWERS
 
 #: Words that make a column one of names or identifiers wherever they stand in its name, in several languages.

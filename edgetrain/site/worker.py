@@ -44,7 +44,7 @@ from edgetrain.site.places import OpenData, as_placed
 from edgetrain.site.trainer_files import delivery_of
 from edgetrain.stores.base import ObjectStore, read_verified
 from edgetrain.support.cores import Limited, limited_to
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 
 
 class Worker:

@@ -13,7 +13,8 @@ from edgetrain.tables.columns import Category, Columns, Number
 from edgetrain.tables.labels import label_remedy, with_classes, with_numbers
 from edgetrain.tables.reading import Reading
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import Classes, listed
+from edgetrain.text.classes import Classes
+from edgetrain.text.names import listed
 from edgetrain.text.option_words import option
 
 

@@ -10,7 +10,7 @@ from typing import Final
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tables.cells import is_gap, is_number, text_of
 from edgetrain.tables.sheets import Row, Sheet
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 from edgetrain.text.numbers import Cell, number_in
 from edgetrain.text.option_words import option
 

@@ -9,7 +9,7 @@ import numpy as np
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tables.cells import distinct, text_of
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 from edgetrain.text.option_words import option
 
 #: Names of columns that number the rows in databases and spreadsheets. (NO is a gas.)

@@ -9,7 +9,8 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.tables.cells import Array, distinct, text_of
 from edgetrain.tables.table import Table, words_of
 from edgetrain.text.answers import same_answers
-from edgetrain.text.classes import Classes, plain
+from edgetrain.text.classes import Classes
+from edgetrain.text.names import plain
 from edgetrain.text.option_words import option
 
 #: Usual names of the column, the most likely first.

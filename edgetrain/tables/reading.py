@@ -20,7 +20,7 @@ from edgetrain.tables.sheets import Row, Sheet, sheets_in
 from edgetrain.tables.table import Table, lines_of
 from edgetrain.tables.totals import Totals, without_totals
 from edgetrain.text.answers import EVERY
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.numbers import Mark
 
 #: A whole table is in memory: with ten columns it takes some 500 MB.

@@ -7,7 +7,7 @@ import numpy as np
 
 from edgetrain.tables.cells import distinct, text_of
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.values import number_of
 
 

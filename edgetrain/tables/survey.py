@@ -16,7 +16,7 @@ from edgetrain.tables.marks import WrittenMarks
 from edgetrain.tables.table import Table, words_of
 from edgetrain.tables.values import DateRule, for_gaps, read_seconds
 from edgetrain.text.answers import one_spelling
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.option_words import option
 
 #: A column with more different words is not expanded into inputs.

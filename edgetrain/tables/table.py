@@ -24,7 +24,7 @@ from edgetrain.tables.cells import (
     text_of,
 )
 from edgetrain.text.answers import answers_among
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 from edgetrain.text.numbers import Cell, Mark, number_in
 from edgetrain.text.option_words import or_option
 

@@ -37,7 +37,7 @@ from edgetrain.tables.marks import MarkRule, find_readings
 from edgetrain.tables.table import Table, or_decimal_mark, words_of
 from edgetrain.tables.totals import WORDS as TOTALS
 from edgetrain.text.answers import EVERY, answers_among, place_answers, same_answers
-from edgetrain.text.classes import SHOWN, listed, plain
+from edgetrain.text.names import SHOWN, listed, plain
 from edgetrain.text.numbers import Cell
 from edgetrain.text.option_words import option, or_option
 

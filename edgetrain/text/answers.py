@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.values import ANSWERS, BOOLEANS, number_of
 
 DIGITS: Final = {"1": True, "0": False}

@@ -5,8 +5,8 @@ from collections.abc import Collection
 from typing import Final
 
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import plain
 from edgetrain.text.decoding import decode
+from edgetrain.text.names import plain
 from edgetrain.text.option_words import option
 
 #: Code pages of Windows, old Macs and DOS, the most frequent first.

@@ -62,7 +62,7 @@ def _listed(counts: Mapping[str, int]) -> str:
 
 
 def _show(document: "ImportDocument", task: str) -> None:
-    from edgetrain.text.classes import listed
+    from edgetrain.text.names import listed
 
     sizes, is_text = document.examples_per_client.values(), document.is_text
     console.result(

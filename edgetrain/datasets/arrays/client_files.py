@@ -22,8 +22,8 @@ from edgetrain.errors import DataFileInvalid
 from edgetrain.runtime.examples import array_names, check_form, checked_inputs, read_arrays
 from edgetrain.tasks.base import Task
 from edgetrain.tasks.examples import checked_weights
-from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below
+from edgetrain.text.names import listed
 from edgetrain.text.remarks import Remarks
 
 WITHOUT_EXAMPLES: Final = "Skipped, because they have no examples"

@@ -17,9 +17,9 @@ from edgetrain.datasets.arrays.leaf_samples import lists_of, read_samples
 from edgetrain.datasets.sources import MOST_EXAMPLES, ClientPart, ClientSource, checked_client
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tasks.base import Task
-from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_in
 from edgetrain.text.json_files import read_member, read_members
+from edgetrain.text.names import listed
 from edgetrain.text.values import whole_of
 
 #: The two halves of a data set, and whether they are for testing.

@@ -8,7 +8,8 @@ import numpy.typing as npt
 
 from edgetrain.datasets.boxes.coco_file import Category
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import Classes, listed, plain
+from edgetrain.text.classes import Classes
+from edgetrain.text.names import listed, plain
 from edgetrain.text.remarks import Remarks
 
 #: Programs' names for a category that is not a class.

@@ -9,8 +9,8 @@ from edgetrain.datasets.boxes.formats import COCO, format_of_file, refusal
 from edgetrain.datasets.boxes.picture_folder import TRIED, PictureFolder, path_of, shared_folder
 from edgetrain.datasets.splits import WORDS, FolderSplits, Split, split_of, words_of
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below, folders_in
+from edgetrain.text.names import listed
 from edgetrain.text.remarks import Remarks
 
 #: Words in the names of folders that hold images.

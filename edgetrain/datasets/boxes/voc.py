@@ -11,8 +11,8 @@ from edgetrain.datasets.boxes.voc_file import VocFile, read_voc
 from edgetrain.datasets.boxes.voc_layout import pictures_of, splits_of
 from edgetrain.datasets.sources import MOST_EXAMPLES
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import plain
 from edgetrain.text.folders import files_below
+from edgetrain.text.names import plain
 
 OTHER_XML: Final = "Skipped XML files that are not in Pascal VOC format"
 NO_PICTURE: Final = "Skipped XML files whose image is missing or has another XML file"

@@ -13,7 +13,7 @@ from edgetrain.datasets.boxes.label_files import READABLE, TextFiles, is_picture
 from edgetrain.datasets.boxes.picture_folder import path_of
 from edgetrain.datasets.splits import FolderSplits, Split, words_of
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 
 #: Words in the names of folders that distinguish annotations from images, and nothing else.
 KINDS: Final = PICTURES | {

@@ -12,7 +12,7 @@ from edgetrain.datasets.boxes.label_files import TextFiles
 from edgetrain.datasets.boxes.picture_folder import Places
 from edgetrain.datasets.splits import WORDS, Split
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 from edgetrain.text.values import whole_of
 
 YAML: Final = (".yaml", ".yml")

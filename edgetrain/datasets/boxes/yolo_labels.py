@@ -10,7 +10,7 @@ from edgetrain.datasets.boxes.formats import YOLO, format_of_file
 from edgetrain.datasets.boxes.label_files import Labelled, TextFiles, coordinate
 from edgetrain.datasets.boxes.yolo_config import YoloConfig
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 
 BOX: Final = 4
 POLYGON: Final = 6

@@ -12,8 +12,8 @@ from edgetrain.datasets.boxes.picture_splits import NOT_THERE
 from edgetrain.datasets.boxes.yolo_config import YoloConfig, is_list_of_classes
 from edgetrain.datasets.splits import FolderSplits, Split, split_of
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import plain
 from edgetrain.text.folders import files_below, files_in
+from edgetrain.text.names import plain
 
 #: The word in a folder's name that is replaced to get the folder of the labels, and its replacements.
 IMAGES: Final = re.compile(r"(?<![a-z])(?:(?:jpeg)?images?|imgs?)(?![a-z])", re.IGNORECASE)

@@ -12,8 +12,8 @@ from edgetrain.datasets.sources import MOST_EXAMPLES, NO_CLIENT
 from edgetrain.datasets.splits import NO_TEST, SPLIT_NAMES, Split, are_splits, is_held_out
 from edgetrain.detection.pictures import own_formats
 from edgetrain.errors import DataFileInvalid
-from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below
+from edgetrain.text.names import listed
 from edgetrain.text.remarks import Remarks
 
 LAYOUT: Final = "CLIENT/CLASS/picture.jpg"

@@ -31,7 +31,7 @@ from edgetrain.tables.labels import label_among
 from edgetrain.tables.marks import WrittenMarks
 from edgetrain.tables.survey import ROUNDING, ColumnSurvey, Spread
 from edgetrain.text.answers import one_spelling
-from edgetrain.text.classes import listed, plain
+from edgetrain.text.names import listed, plain
 
 Tally = npt.NDArray[np.int64]
 #: Kinds of columns that have a mean, and those that get a histogram.

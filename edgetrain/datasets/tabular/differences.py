@@ -12,7 +12,7 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.tables.cells import Array
 from edgetrain.tables.columns import Category, Columns, Number
 from edgetrain.tasks.base import Task
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 from edgetrain.text.option_words import option
 
 #: Fewer values say nothing about a client.

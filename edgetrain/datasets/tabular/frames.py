@@ -9,7 +9,7 @@ import numpy.typing as npt
 
 from edgetrain.errors import DataFileInvalid
 from edgetrain.tables.table import Table, table_of_frame
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 
 
 def is_frame(value: object) -> bool:

@@ -20,7 +20,7 @@ from edgetrain.tables.columns import Category, Column, Columns, Number
 from edgetrain.tables.labels import USUAL, label_remedy
 from edgetrain.tables.survey import Spread
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.remarks import Remarks
 
 #: The epsilon of the statistics, unless the user gives one. It is spent only if a mean's noise is at most this share of its range.

@@ -29,7 +29,7 @@ from edgetrain.tables.persons import Persons, person_keys
 from edgetrain.tables.reading import read_table
 from edgetrain.tables.table import Table
 from edgetrain.tasks.base import Task, columns_of
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.remarks import Remarks
 
 

@@ -16,7 +16,7 @@ from edgetrain.tables.labels import USUAL, label_column, label_remedy
 from edgetrain.tables.survey import REMEMBERED, ColumnSurvey, Spread
 from edgetrain.tables.table import words_of
 from edgetrain.text.answers import in_order, one_spelling
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.remarks import Remarks
 
 Learned = Literal["classes", "numbers"]

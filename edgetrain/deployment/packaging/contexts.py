@@ -31,7 +31,7 @@ SERVING_CONTEXT: Final = (
             "stores": "base failures s3",
             "support": "control_groups cores installation pieces systems",
             "tables": "cells columns dates examples headers labels marks reading renaming sheets table totals values",
-            "text": "answers classes code_pages decoding json_faults json_text numbers option_words printable remarks values",
+            "text": "answers classes code_pages decoding json_faults json_text names numbers option_words printable remarks values",
         }.items()
         for module in ("__init__", *modules.split())
     ),

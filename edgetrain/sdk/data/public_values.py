@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from edgetrain.datasets.tabular.public_columns import Bounds, PublicValues
 from edgetrain.errors import UsageError
 from edgetrain.tables.survey import WITH_UNIT
-from edgetrain.text.classes import plain
+from edgetrain.text.names import plain
 from edgetrain.text.values import number_of
 
 if TYPE_CHECKING:

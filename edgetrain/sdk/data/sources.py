@@ -12,7 +12,7 @@ from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.sdk.data.public_values import classes_of
 from edgetrain.sdk.reporter import Reporter
 from edgetrain.tasks.base import Task
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 from edgetrain.text.paths import from_home
 
 if TYPE_CHECKING:

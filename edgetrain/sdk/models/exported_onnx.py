@@ -18,7 +18,7 @@ from edgetrain.prediction.interfaces import interface_of
 from edgetrain.prediction.made_up_inputs import first_answer, self_test_with
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.runtime.frozen_model import LOGITS, Array
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 
 PROBABILITIES, VALUES = "probabilities", "values"
 #: The ending of an output's name which states that its last axis has the classes.

@@ -28,8 +28,8 @@ from edgetrain.tables.examples import Form
 from edgetrain.tables.reading import Reading
 from edgetrain.tables.sheets import ENDINGS
 from edgetrain.tables.table import Table
-from edgetrain.text.classes import listed
 from edgetrain.text.folders import files_below
+from edgetrain.text.names import listed
 from edgetrain.text.option_words import Words, as_flag, option
 from edgetrain.text.paths import from_home
 

@@ -23,7 +23,7 @@ from edgetrain.errors import BuildFailed, DataFileInvalid, HubUnavailable, NodeM
 from edgetrain.tasks import efficientnet
 from edgetrain.tasks.builtin import objects
 from edgetrain.tasks.files.model_file import MODEL
-from edgetrain.text.classes import listed
+from edgetrain.text.names import listed
 
 Say = Callable[[str], None]
 

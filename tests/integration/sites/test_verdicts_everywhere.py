@@ -93,7 +93,7 @@ def cloud_dir(tmp_path_factory):
         edgetrain.down(folder)
 
 
-def join_sites(operator: edgetrain.Deployment, cloud_dir: Path, task: str) -> list[edgetrain.Site]:
+def join_sites(operator: edgetrain.Deployment, cloud_dir: Path, task: str, trainers: list[str]) -> list[edgetrain.Site]:
     """Let each client's examples be those of a site on a server. It holds out the same test set as an import."""
     sites = []
     for own in sorted(Path("data").iterdir()):
@@ -105,7 +105,9 @@ def join_sites(operator: edgetrain.Deployment, cloud_dir: Path, task: str) -> li
             shutil.copy(own, place)
         invitation, policy = operator.sites.invite(own.stem, task=task, server=True), place.parent / "site.toml"
         edgetrain.new_site(invitation, place.absolute(), policy, data_dir=cloud_dir, progress=False)
-        policy.write_text(as_simulated(policy.read_text()))
+        policy.write_text(
+            as_simulated(policy.read_text()).replace("\nmin_steps", f"\ntrainers = {trainers}\nmin_steps")
+        )
         sites.append(edgetrain.open_site(policy, data_dir=cloud_dir, progress=False))
         sites[-1].join()
     return sites
@@ -129,11 +131,12 @@ def test_the_figures_are_the_same_by_every_entrance(cloud_dir: Path, tmp_path: P
         np.savez("test.npz", x=x, y=y)
         check(edgetrain.evaluate("run", "test.npz").verdict, answers, y)
 
-        sites = join_sites(operator, cloud_dir, task)
+        is_trainer = task == "linear"  # which functions do not run
+        trainers = [Shell(cloud_dir, tmp_path).run("tasks", "hash", file).stdout.split()[0]] if is_trainer else []
+        sites = join_sites(operator, cloud_dir, task, trainers)
         names = [site.policy.name for site in sites]
         for site in sites:
             site.approve(operator.sites.program(file))
-        is_trainer = task == "linear"  # which functions do not run
         run = operator.federate(file, rounds=2, sites=names if is_trainer else None)
         trained = while_serving(sites, run.wait)
         answers = trained.predict(x)
@@ -160,7 +163,7 @@ def test_the_commands_of_a_report_give_the_same_data_and_the_same_model(cloud_di
         x, y = make_classification(300, 5, random_state=0)
         pd.DataFrame(x).add_prefix("x").assign(kind=y, label=1).to_csv("one.csv", index=False)
         shell, (source, path, *_) = Shell(cloud_dir, tmp_path), options.split()
-        operator, task = edgetrain.connect(data_dir=cloud_dir, progress=False), source.strip("-")
+        operator, task = edgetrain.connect(data_dir=cloud_dir, progress=False), f"own-{source[2:]}"
         shell.run("data", "import", "--task", task, *options.split())
         first = operator.federate(task, rounds=1, seed=2, run_id=task, learning_rate=0.01).wait()
         shell.run("report", task, "--out", "report.html")

@@ -301,7 +301,7 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     # These check a program against Keras, or compute the key itself.
     without_effect |= {"tasks.compiler.checking", "tasks.compiler.reference", "tasks.compiler.fingerprints"}
     # These read a user's settings, whose results are in the model's fingerprint.
-    without_effect |= {"tables", "text.classes", "runtime.weighting"}
+    without_effect |= {"tables", "text.classes", "text.names", "runtime.weighting"}
     without_effect |= {"tasks.examples", "contracts.privacy.clients"}  # they check examples, and bound a setting
     without_effect |= {"detection.model_choice"}  # it has the names of models, and the name is in the key
     # These make the programs of own trainers, which are never cached.

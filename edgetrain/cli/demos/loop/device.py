@@ -40,7 +40,7 @@ class Device:
         return int(lines[-1]["version"]), found
 
     def _run(self, *words: str) -> str:
-        command = [sys.executable, "-m", "edgetrain.cli", "device", *words]
+        command = [sys.executable, "-P", "-m", "edgetrain.cli", "device", *words]
         done = subprocess.run(
             command,
             env={**os.environ, "EDGETRAIN_DEVICE_DIR": str(self.folder / "state")},

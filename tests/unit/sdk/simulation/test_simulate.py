@@ -122,9 +122,10 @@ def test_without_a_folder_the_disk_does_not_fill(tmp_path, monkeypatch):
     def measure(_round):
         sizes.append(sum(path.stat().st_size for path in tmp_path.rglob("*") if path.is_file()))
 
-    found = edgetrain.simulate("digits", data=DATA, on_round=measure, strategy="fedadam", **INPUT | {"rounds": 8})
-    assert max(sizes[2:]) - sizes[2] < 200, "the digits of the records' numbers"
-    assert len(found.history["accuracy"]) == 8
+    found = edgetrain.simulate("digits", data=DATA, on_round=measure, strategy="fedadam", **INPUT | {"rounds": 9})
+    assert max(sizes[2:8]) - sizes[2] < 200, "the digits of the records' numbers"
+    assert sizes[8] - sizes[7] < 2000, "the last round's results by class"
+    assert len(found.history["accuracy"]) == 9
 
 
 def test_a_record_in_memory_is_written_once_like_a_file(tmp_path):

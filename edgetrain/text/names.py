@@ -1,0 +1,20 @@
+"""Compare and list names, such as those of classes and columns."""
+
+import unicodedata
+from collections.abc import Sequence
+from typing import Final
+
+#: How many names an error message lists.
+SHOWN: Final = 10
+#: Characters without a width, which are often copied from web pages.
+UNSEEN: Final = dict.fromkeys(map(ord, "\u00ad\u200b\u200c\u200d\u200e\u200f\u2060\ufeff"))
+
+
+def plain(text: str) -> str:
+    """Normalise text for comparison: ignore letter case, spaces, full-width letters, the form of accents, and invisible characters."""
+    return " ".join(unicodedata.normalize("NFKC", text.translate(UNSEEN)).casefold().split())
+
+
+def listed(names: Sequence[str]) -> str:
+    """List names for an error message; of many only the first ones."""
+    return ", ".join(names[:SHOWN]) + (", ..." if len(names) > SHOWN else "")
