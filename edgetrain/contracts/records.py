@@ -292,6 +292,9 @@ class SealedRound(PricedFunctions):
     sealed_at: float
     #: Number of devices and browsers that had a ticket. Those that sent nothing are neither accepted nor refused.
     tickets: int = Field(default=0, ge=0)
+    #: Of these, unless the round is private: how many were handed back or fell silent, and the clients that were still working.
+    lost: int = Field(default=0, ge=0, exclude_if=lambda lost: not lost)
+    late: tuple[Identifier, ...] = Field(default=(), exclude_if=lambda late: not late)
     #: With secure aggregation: the accepted clients' seeds, which only the mask keeper can open.
     seeds: dict[Identifier, str] = Field(default_factory=dict, exclude_if=lambda seeds: not seeds)
     sites: tuple[SiteOutcome, ...] = Field(default=(), exclude_if=lambda sites: not sites)

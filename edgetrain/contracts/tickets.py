@@ -147,9 +147,14 @@ class Ticket(RoundTerms):
 
 
 class Heartbeat(Contract):
-    """A report that a client is still training."""
+    """A report that a client is still training, or that it has stopped."""
 
     ticket: TicketId
+    has_stopped: bool = Field(
+        default=False,
+        exclude_if=lambda has: not has,
+        description="The client has failed or stops, so another one may have its seat at once.",
+    )
 
 
 class HeartbeatReply(Contract):
@@ -233,7 +238,8 @@ class StoredFile(Contract):
 class OpenRound(RoundTerms):
     """The state table's row of a round that devices may join. It has everything that a ticket contains, so it needs no other row.
 
-    The item also has two counters: the tickets `given`, at most `seats`, and the updates `received`, at most `goal`.
+    The item also has counters: the tickets `given`, at most `seats` more than those that have `freed` theirs, and the updates
+    `received`, at most `goal`.
     """
 
     #: The secret from which ticket ids are derived (`edgetrain.federated.invitations`).
@@ -285,3 +291,5 @@ class TicketRow(Contract):
     refusal: Refusal | None = None
     #: True if the work is to measure the round's model, after the round.
     is_evaluation: bool = Field(default=False, exclude_if=lambda is_evaluation: not is_evaluation)
+    #: The time of its last heartbeat, or 0 if it was handed back. It is stored beside the row, and only read with all of a round.
+    seen_at: float | None = Field(default=None, exclude=True)

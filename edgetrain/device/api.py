@@ -150,9 +150,9 @@ class DeviceApi:
             return NextTask(self._read(Ticket, reply))
         return NextTask(None, _retry_after(reply, limits.DEVICE_POLL_SECONDS), reply.headers.get("x-waits-for", ""))
 
-    def heartbeat(self, ticket: Ticket) -> None:
-        """Report that training continues. Raises as `model` does."""
-        body = Heartbeat(ticket=ticket.ticket).model_dump_json().encode()
+    def heartbeat(self, ticket: Ticket, *, has_stopped: bool = False) -> None:
+        """Report that training continues, or hand the ticket back. Raises as `model` does."""
+        body = Heartbeat(ticket=ticket.ticket, has_stopped=has_stopped).model_dump_json().encode()
         _done(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/heartbeat", body, JSON))
 
     def offer(self, ticket: Ticket, offer: UpdateOffer) -> UpdateReply:

@@ -102,6 +102,7 @@ class Participant:
             return self._pauses.requested(answer.ticket.heartbeat_seconds)
         began, self._awaited = self._clock(), -math.inf
         if not trains and not answer.ticket.is_evaluation:
+            self._trainer.hand_back(answer.ticket)
             return None
         done = self._trainer.take_part(answer.ticket)
         self._rounds += not done.is_evaluation

@@ -36,6 +36,7 @@ from edgetrain.errors import (
     ApiRefused,
     ApiUnavailable,
     DataInvalid,
+    DeviceRefused,
     ProgramInvalid,
     StrategyInvalid,
     TicketDeclined,
@@ -133,13 +134,28 @@ class Trainer:
             return None if self._limit is None else self._limit.summary()
 
     def take_part(self, ticket: Ticket) -> Contribution:
-        """Do a ticket's work. A long network failure, or a round that ended early, is not an error.
+        """Do a ticket's work. A long network failure, or a round that ended early, is not an error. Failed work is handed back.
 
         Raises:
             DataFileInvalid: the folder's examples belong to another task.
             DeviceRefused: the API no longer accepts this device.
             DeviceLedgerUnusable: the ledger is damaged, or cannot be written.
         """
+        try:
+            done = self._take_part(ticket)
+        except BaseException:  # also an interruption
+            self.hand_back(ticket)
+            raise
+        if done.state == "refused" and not done.is_evaluation:
+            self.hand_back(ticket)
+        return done
+
+    def hand_back(self, ticket: Ticket) -> None:
+        """Let another device have the ticket's seat. If that cannot be said, the missing heartbeats say it soon."""
+        with suppress(ApiUnavailable, ApiRefused, DeviceRefused):
+            self._api.heartbeat(ticket, has_stopped=True)
+
+    def _take_part(self, ticket: Ticket) -> Contribution:
         done = Contribution(ticket.run_id, ticket.round, is_evaluation=ticket.is_evaluation)
         terms = self._terms_of(ticket)
         about = about_of(secrets.token_hex(16), terms, ticket, None)

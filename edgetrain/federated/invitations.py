@@ -9,15 +9,23 @@ import base64
 import hashlib
 import hmac
 import math
+from collections.abc import Iterable
 from typing import Final, Literal
 
-from edgetrain.contracts import Availability, OpenRound, RunInput
+from edgetrain import limits
+from edgetrain.contracts import Availability, OpenRound, RunInput, TicketRow
 
 #: A device that is not charging does not train below this battery level.
 LEAST_BATTERY: Final = 0.3
 Reason = Literal["power", "network", "idle"]
-#: For this many check-in intervals, only clients that were drawn may join.
+#: For this many check-in intervals, and at most this many seconds, only clients that were drawn may join.
 DRAWN_PAUSES: Final = 2
+DRAWN_SECONDS: Final = 10
+#: A ticket frees its seat after this silence. It can be short, because the update of a client that comes back still counts.
+SILENT_SECONDS: Final = 1.5 * limits.HEARTBEAT_SECONDS
+#: The shortest time between two looks at all tickets of a round, and how many of them are read a second on average.
+SWEEP_SECONDS: Final = 2
+SWEPT_A_SECOND: Final = 300
 
 
 def seats(run_input: RunInput) -> int:
@@ -35,13 +43,30 @@ def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool
 
     Every client is equally likely to be drawn, however fast it is or often it asks, and each round draws again. Some of the drawn clients
     are switched off: a round that waited only for them would get no update, and give up after half of its time. `pause` is the
-    time between two requests of a client.
+    time between two requests of a client. In a large fleet only a part of the clients asks in time, so more of them are drawn.
     """
-    patience = min(DRAWN_PAUSES * pause, (opened.deadline - opened.opened_at) / 4)
+    patience = min(DRAWN_PAUSES * pause, DRAWN_SECONDS, (opened.deadline - opened.opened_at) / 4)
     if now >= opened.opened_at + patience:
         return True
     digest = hashlib.sha256(f"{opened.seed}/{opened.run_id}/{opened.round}/{client}".encode()).digest()
-    return int.from_bytes(digest[:8]) < opened.share * 2**64
+    return int.from_bytes(digest[:8]) < opened.share * max(1, pause / patience) * 2**64
+
+
+def is_lost(ticket: TicketRow, now: float) -> bool:
+    """Return whether a ticket without an answer was handed back, or has fallen silent."""
+    seen_at = ticket.given_at if ticket.seen_at is None else ticket.seen_at
+    return ticket.state == "GIVEN" and now - seen_at >= SILENT_SECONDS
+
+
+def count_free_seats(opened: OpenRound, tickets: Iterable[TicketRow], now: float) -> int:
+    """Return how many of an opening's tickets need no seat: they are lost, declined or refused."""
+    own = (ticket for ticket in tickets if ticket.is_evaluation == opened.is_evaluation)
+    return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in own)
+
+
+def sweep_interval(opened: OpenRound) -> float:
+    """Return the seconds between two counts of a full round's free seats."""
+    return max(SWEEP_SECONDS, opened.seats / SWEPT_A_SECOND)
 
 
 def ticket_id(opened: OpenRound, client: str) -> str:

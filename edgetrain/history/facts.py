@@ -10,6 +10,7 @@ from edgetrain.contracts import (
     Refusal,
     RunRecord,
     RunRow,
+    SealedRound,
     TaskSpec,
 )
 from edgetrain.contracts.evaluations import Evaluation
@@ -72,6 +73,30 @@ class Participation:
     seconds: float = 0.0
 
 
+@dataclass
+class TicketOutcomes:
+    """What has become of a run's tickets. `retried` are those of clients that had been late before, and `caught_up` those that counted."""
+
+    given: int = 0
+    lost: int = 0
+    late: int = 0
+    retried: int = 0
+    caught_up: int = 0
+    _slow: set[str] = field(default_factory=set, repr=False)
+
+    def add(self, sealed: SealedRound) -> None:
+        """Add the next round."""
+        caught_up = sum(receipt.client in self._slow for receipt in sealed.accepted)
+        self.given, self.lost, self.late = (
+            self.given + sealed.tickets,
+            self.lost + sealed.lost,
+            self.late + len(sealed.late),
+        )
+        self.retried += caught_up + len(self._slow.intersection(sealed.late))
+        self.caught_up += caught_up
+        self._slow.update(sealed.late)
+
+
 @dataclass(frozen=True, kw_only=True)
 class RunFacts:
     """A run. `head_sha256` is that of the last `closed.json`; `status` may be one that only Step Functions knows."""
@@ -93,6 +118,7 @@ class RunFacts:
     quality: RunQuality | None = None
     #: The round whose model is published, if validation examples have chosen it.
     best_round: int | None = None
+    tickets: TicketOutcomes = field(default_factory=TicketOutcomes)
     #: The results of a run without rounds.
     evaluation: Evaluation | None = None
 

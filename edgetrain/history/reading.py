@@ -24,7 +24,7 @@ from edgetrain.contracts.quality import RunQuality
 from edgetrain.contracts.records import is_remote
 from edgetrain.errors import ObjectNotFound
 from edgetrain.federated.schedules import client_rate, server_rate
-from edgetrain.history.facts import Participation, RoundFacts, RunFacts
+from edgetrain.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.history.rounds import ROUNDS_AT_ONCE, RunHistory, read_rounds
 from edgetrain.judging.evaluations import describe_run_evaluation
 from edgetrain.stores.base import ObjectStore, find_record, read_digested, read_record
@@ -57,6 +57,7 @@ class _ReadRound:
     cohort: Cohort
     closed: ClosedRound
     receipts: Mapping[str, Receipt]
+    sealed: SealedRound | None
 
 
 def read_facts(stores: Stores, run_id: str) -> RunFacts:
@@ -70,10 +71,12 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
     record = read_run_record(stores.runs, run_id)
     history = RunHistory(stores.runs, stores.state_table, stores.tickets)
     participation: dict[str, Participation] = {}
-    rounds: list[RoundFacts] = []
+    rounds, tickets = list[RoundFacts](), TicketOutcomes()
     for read in read_rounds(row.rounds, partial(_read_round, stores, history, record)):
         rounds.append(read.facts)
         _add(participation, read)
+        if read.sealed is not None and record.input.privacy is None:
+            tickets.add(read.sealed)
     spec_key = keys.program_file(record.task, record.program_id, keys.SPEC_FILE)
     spec, manifest, best = read_record(stores.models, spec_key, TaskSpec), keys.MANIFEST_FILE, None
     if record.input.keep == "best" and row.status == "SUCCEEDED":
@@ -89,6 +92,7 @@ def read_facts(stores: Stores, run_id: str) -> RunFacts:
         rounds=tuple(rounds),
         open_round=history.in_progress(run_id, len(rounds) + 1, devices=record.input.devices > 0),
         participation=participation,
+        tickets=tickets,
         head_sha256=_head(stores.runs, run_id, len(rounds)),
         manifest_key=None if row.model_version is None else keys.model_file(row.task, row.model_version, manifest),
         quality=read_quality(stores.runs, run_id, len(rounds) if best is None else best.round),
@@ -166,7 +170,7 @@ def _read_round(stores: Stores, history: RunHistory, record: RunRecord, number: 
         memory=FunctionMemory(sealed.client_mb, sealed.server_mb) if sealed else FunctionMemory(),
         woken_again=tuple(outcome.site for outcome in sealed.sites if outcome.wakes > 1) if sealed else (),
     )
-    return _ReadRound(facts, cohort, closed, receipts)
+    return _ReadRound(facts, cohort, closed, receipts, sealed)
 
 
 def _add(participation: dict[str, Participation], round_: _ReadRound) -> None:

@@ -6,7 +6,7 @@ from typing import Final
 
 from edgetrain.contracts import Refusal, metric_of
 from edgetrain.contracts.metrics import CONSTANT_AP50, heading_of, means_words
-from edgetrain.history.facts import Participation, RoundFacts, RunFacts
+from edgetrain.history.facts import Participation, RoundFacts, RunFacts, TicketOutcomes
 from edgetrain.reporting import numbers
 from edgetrain.reporting.bars import MOST_BARS, Bars, draw_bars
 from edgetrain.reporting.charts import Chart, Line, draw, thinned
@@ -15,6 +15,8 @@ from edgetrain.reporting.markup import Markup, element, facts_list, folded, tabl
 #: Rows of a table. The report says how many it leaves out; the records have them.
 MOST_ROUNDS: Final = 250
 MOST_CLIENTS: Final = 250
+#: Devices that were late once hardly ever count if at most this share of at least so many further tickets does.
+HARDLY_EVER, MIN_RETRIED = 0.2, 5
 MOST_REFUSALS: Final = 100
 MEANS: Final = (
     "A mean over clients is the weighted mean of what the trainer's evaluate has returned for each client. For an F1 score or an AUC, "
@@ -169,6 +171,7 @@ def participation(facts: RunFacts) -> Markup:
             + (f"; {never:,} were never selected." if never > 0 else "."),
             class_="lead",
         ),
+        *ticket_paragraphs(facts.tickets),
         element("div", draw_bars(by_round, "chart-rounds"), draw_bars(by_client, "chart-clients"), class_="charts"),
         folded(
             "Table of the clients",
@@ -180,6 +183,23 @@ def participation(facts: RunFacts) -> Markup:
             ),
         ),
     )
+
+
+def ticket_paragraphs(tickets: TicketOutcomes) -> list[Markup]:
+    """Say how many tickets brought no update, and warn if the same devices are late again and again."""
+    if not tickets.lost + tickets.late:
+        return []
+    counts = (
+        f"Tickets of devices and browsers: {tickets.given:,}. Lost, because their client failed, stopped or fell silent: {tickets.lost:,}. "
+        f"Late, because it was still working when its round ended: {tickets.late:,}."
+    )
+    warning = (
+        f"Slow devices hardly ever count: those that had been late once counted in {tickets.caught_up:,} of their next "
+        f"{tickets.retried:,} rounds, so the model learns little from their data. Lower over_select, raise --device-wait, or limit the "
+        "clients' work with --steps."
+    )
+    is_biased = tickets.retried >= MIN_RETRIED and tickets.caught_up <= HARDLY_EVER * tickets.retried
+    return [element("p", counts), *[element("div", element("p", warning), class_="alert")] * is_biased]
 
 
 def _added(facts: RunFacts) -> str:

@@ -14,7 +14,7 @@ from edgetrain.contracts import (
 from edgetrain.errors import (
     ObjectNotFound,
 )
-from edgetrain.federated import sampling
+from edgetrain.federated import invitations, sampling
 from edgetrain.rounds.mask_seeds import with_seeds
 from edgetrain.rounds.participants import participants_of
 from edgetrain.rounds.participants.base import REQUESTS_AT_ONCE, Collected
@@ -66,6 +66,8 @@ def _seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: f
     stores.measures.add("SealRoundAccepted", len(accepted))
     standing = set(stores.state_table.refusals(run.run_id, request.round, [refusal.client for refusal in refused]))
     map_at_once(stores.state_table.put_refusal, [one for one in refused if one not in standing], REQUESTS_AT_ONCE)
+    unanswered = found.unanswered if run.input.privacy is None else ()
+    late = tuple(one.client for one in unanswered if not invitations.is_lost(one, now))
     sealed = SealedRound(
         run_id=run.run_id,
         round=request.round,
@@ -74,6 +76,8 @@ def _seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: f
         tiles=sampling.tiles(len(accepted), run.input.updates_per_tile),
         sealed_at=now,
         tickets=found.tickets,
+        lost=len(unanswered) - len(late),
+        late=late,
         seeds=seeds,
         sites=found.outcomes,
         architecture=stores.architecture,

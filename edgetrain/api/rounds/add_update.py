@@ -40,6 +40,7 @@ def add_update(rounds: Rounds, devices: DeviceStore, request: Request) -> Respon
     receipt = judge_update(rounds, opened, held.row, offer, stored)
     if isinstance(receipt, Refusal):  # an invalid update uses up its ticket
         rounds.tickets.change_ticket(held.run_id, held.round, offer.ticket, partial(_refused, held.row, receipt))
+        rounds.tickets.free_seat(opened)
         raise refused(receipt)
     if not rounds.tickets.count(opened, offer.ticket, held.row, receipt):
         raise held.late("has enough updates, or has ended")

@@ -15,7 +15,7 @@ from edgetrain.api.queries import BrowserWorkQuery
 from edgetrain.api.rounds.contributions import Rounds, Sender, round_id, sender_of
 from edgetrain.contracts import Availability, CheckIn, CountedUpdate, OpenRound, StoredFile, TaskFile, Ticket, TicketRow
 from edgetrain.errors import RequestRefused
-from edgetrain.federated.invitations import is_invited, ticket_id, waits_for
+from edgetrain.federated.invitations import count_free_seats, is_invited, sweep_interval, ticket_id, waits_for
 from edgetrain.federated.protocol.features import CODE, EARLIER_FEATURES, METRICS, required_features, terms_for
 from edgetrain.fleet.pace import UNKNOWN_TASK
 from edgetrain.fleet.software import software_of
@@ -164,13 +164,21 @@ def _ticket(rounds: Rounds, opened: Opened, known: CheckIn, now: float) -> Ticke
     ticket = ticket_id(row, client)
     issued = rounds.tickets.ticket(row.run_id, row.round, ticket)
     if issued is None:
-        if opened.given >= row.seats or not rounds.tickets.take_seat(row):
+        if not _take_seat(rounds, opened, now):
             return None
         if row.privacy is not None:
             rounds.tickets.check_in(row.task, client, lambda current: (current or known).charged(row.run_id, row.round))
         fresh = TicketRow(client=client, kind=known.kind, given_at=now, is_evaluation=row.is_evaluation)
         issued = rounds.tickets.change_ticket(row.run_id, row.round, ticket, lambda current: current or fresh)
     return issued
+
+
+def _take_seat(rounds: Rounds, opened: Opened, now: float) -> bool:
+    """Take one of a round's seats. If it is full, look from time to time for tickets that no longer need theirs."""
+    row = opened.round
+    if not opened.has_seat and now >= opened.swept_at + sweep_interval(row):
+        opened = rounds.tickets.sweep(opened, now, lambda tickets: count_free_seats(row, tickets, now))
+    return opened.has_seat and rounds.tickets.take_seat(opened)
 
 
 def ticket_of(

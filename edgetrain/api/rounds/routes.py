@@ -69,6 +69,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
                 state_table=(
                     Rows(actions=("Query", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
                     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.CHECK_INS, patterns.TICKETS)),
+                    Rows(actions=("Query",), partitions=(patterns.TICKETS,)),
                     Rows(actions=("PutItem", "Query"), partitions=(keys.dynamo_person("*"),)),
                     PACES,
                 ),
@@ -84,7 +85,7 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "Report that a client is still training",
         {200: Reply("The round is waiting for the update", contracts.HeartbeatReply)},
         TICKET,
-        f"Expected every {limits.HEARTBEAT_SECONDS} seconds while it trains.",
+        f"Expected every {limits.HEARTBEAT_SECONDS} seconds while it trains. Soon after one stays out, another client gets its seat.",
         CONTRIBUTORS,
         body=contracts.Heartbeat,
         records=CLIENTS_WORK,
@@ -92,7 +93,9 @@ ROUTES: Final[dict[str, ApiRoute]] = {
             name="AddHeartbeat",
             variables=(MODELS, RUNS, STATE_TABLE),
             access=Access(
-                state_table=(Rows(actions=("GetItem",), partitions=(patterns.OPEN_ROUNDS, patterns.TICKETS)),)
+                state_table=(
+                    Rows(actions=("GetItem", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS, patterns.TICKETS)),
+                )
             ),
             rate=limits.CONTRIBUTION_RATE,
             burst=limits.CONTRIBUTION_BURST,

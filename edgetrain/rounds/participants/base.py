@@ -21,6 +21,7 @@ from edgetrain.contracts import (
     SiteOutcome,
     SiteTerms,
     Tally,
+    TicketRow,
 )
 from edgetrain.errors import (
     UpdateChecksumDiffers,
@@ -51,6 +52,8 @@ class Collected:
     verdicts: tuple[Receipt | Refusal, ...]
     tickets: int = 0
     outcomes: tuple[SiteOutcome, ...] = ()
+    #: The tickets that have neither an update nor a refusal.
+    unanswered: tuple[TicketRow, ...] = ()
 
     @classmethod
     def join(cls, parts: Sequence[Self]) -> Self:
@@ -59,6 +62,7 @@ class Collected:
             tuple(verdict for part in parts for verdict in part.verdicts),
             sum(part.tickets for part in parts),
             tuple(outcome for part in parts for outcome in part.outcomes),
+            tuple(ticket for part in parts for ticket in part.unanswered),
         )
 
     @property

@@ -55,7 +55,10 @@ def collect_tickets(stores: RoundStores, cohort: Cohort, checked: Mapping[str, R
         return ticket.refusal if ticket.receipt is None else judged(stores, cohort, None, ticket.receipt, checked)
 
     verdicts = map_at_once(judge, tickets, at_once(stores))
-    return Collected(tuple(verdict for verdict in verdicts if verdict is not None), tickets=len(tickets))
+    unanswered = tuple(ticket for ticket in tickets if ticket.state == "GIVEN" and ticket.kind != "site")
+    return Collected(
+        tuple(verdict for verdict in verdicts if verdict is not None), tickets=len(tickets), unanswered=unanswered
+    )
 
 
 def open_round(

@@ -3,7 +3,7 @@
 import random
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from botocore.exceptions import ClientError
@@ -21,8 +21,10 @@ if TYPE_CHECKING:
 Result = TypeVar("Result")
 #: Attributes next to a round in its row. `closed`: the round takes no more updates, whatever its numbers are.
 ROUND, GIVEN, RECEIVED, CLOSED = "round", "given", "received", "closed"
+#: Further ones: the seats that tickets have freed, and when these were last counted. Next to a ticket: its last heartbeat.
+FREED, SWEPT, SEEN = "freed", "swept", "seen"
 #: Attribute names for expressions: DynamoDB reserves some 500 words that expressions may not use as names.
-NAMES: Final = {f"#{name}": name for name in (BODY, EXPIRES, ROUND, GIVEN, RECEIVED, CLOSED)}
+NAMES: Final = {f"#{name}": name for name in (BODY, EXPIRES, ROUND, GIVEN, RECEIVED, CLOSED, FREED, SWEPT, SEEN)}
 #: How long rows of a finished round are kept.
 KEPT_SECONDS: Final = 86_400
 CONDITION_FAILED: Final = "ConditionalCheckFailed"
@@ -38,6 +40,14 @@ class Opened:
     given: int
     received: int
     closed: bool
+    #: The seats that lost, declined and refused tickets have freed, and when these were last counted.
+    freed: int = 0
+    swept_at: float = 0.0
+
+    @property
+    def has_seat(self) -> bool:
+        """Return whether another ticket may be given."""
+        return self.given < self.round.seats + self.freed
 
     def waits(self, now: float) -> bool:
         """Return whether another update would count."""
@@ -88,12 +98,16 @@ class TicketStore(Protocol):
         """Return the run's latest open round, or None."""
         ...
 
-    def take_seat(self, row: OpenRound) -> bool:
+    def take_seat(self, opened: Opened) -> bool:
         """Reserve one more ticket; return False if there are no seats left."""
         ...
 
     def free_seat(self, row: OpenRound) -> None:
-        """Let another client have the seat of a ticket that was declined."""
+        """Let another client have the seat of a ticket that was handed back, declined or refused, without waiting for a sweep."""
+        ...
+
+    def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
+        """Set the freed seats to the `count` of the round's tickets, unless another request has begun that since `opened` was read."""
         ...
 
     def close(self, task: str, run_id: str, place: float) -> int:
@@ -118,6 +132,10 @@ class TicketStore(Protocol):
         self, run_id: str, round_number: int, ticket: str, change: Callable[[TicketRow | None], TicketRow]
     ) -> TicketRow:
         """Replace a ticket's row by the result of `change` (`TableRows.change`)."""
+        ...
+
+    def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
+        """Store `TicketRow.seen_at`, and return whether that has changed it. The row stays as it is, so that `count` is not disturbed."""
         ...
 
     def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
@@ -214,20 +232,42 @@ class DynamoTickets:
         item = self._rows.item(keys.dynamo_open(task), run_id)
         return None if item is None else _opened(item)
 
-    def take_seat(self, row: OpenRound) -> bool:
+    def take_seat(self, opened: Opened) -> bool:
         """See `TicketStore`."""
+        row = opened.round
         return self._update(
             row.task,
             row.run_id,
             "ADD #given :one",
-            {":one": {"N": "1"}, ":round": {"N": str(row.place)}, ":most": {"N": str(row.seats)}},
+            {":one": {"N": "1"}, ":round": {"N": str(row.place)}, ":most": {"N": str(row.seats + opened.freed)}},
             condition="#round = :round AND #given < :most AND attribute_not_exists(#closed)",
         )
 
     def free_seat(self, row: OpenRound) -> None:
         """See `TicketStore`."""
-        values = {":one": {"N": "-1"}, ":round": {"N": str(row.place)}}
-        self._update(row.task, row.run_id, "ADD #given :one", values, condition="#round = :round")
+        values = {":one": {"N": "1"}, ":round": {"N": str(row.place)}}
+        self._update(row.task, row.run_id, "ADD #freed :one", values, condition="#round = :round")
+
+    def sweep(self, opened: Opened, now: float, count: Callable[[list[TicketRow]], int]) -> Opened:
+        """See `TicketStore`. Each sweep counts anew, so it corrects a seat that was freed twice, or by a client that has come back."""
+        row = opened.round
+        times = {":now": {"N": repr(now)}, ":round": {"N": str(row.place)}}
+        is_own = self._update(
+            row.task,
+            row.run_id,
+            "SET #swept = :now",
+            {**times, ":before": {"N": repr(opened.swept_at)}},
+            condition="#round = :round AND (attribute_not_exists(#swept) OR #swept = :before)",
+        )
+        if not is_own:
+            return opened
+        freed = count(self.tickets(row.run_id, row.round))
+        if freed != opened.freed:
+            values = {**times, ":freed": {"N": str(freed)}}
+            self._update(
+                row.task, row.run_id, "SET #freed = :freed", values, condition="#round = :round AND #swept = :now"
+            )
+        return replace(opened, freed=freed, swept_at=now)
 
     def close(self, task: str, run_id: str, place: float) -> int:
         """See `TicketStore`."""
@@ -262,7 +302,7 @@ class DynamoTickets:
 
     def tickets(self, run_id: str, round_number: int) -> list[TicketRow]:
         """See `TicketStore`."""
-        rows = self._rows.all(keys.dynamo_tickets(run_id, round_number), TicketRow)
+        rows = map(_ticket, self._rows.items(keys.dynamo_tickets(run_id, round_number)))
         return sorted(rows, key=lambda row: row.client)
 
     def add_ticket(self, run_id: str, round_number: int, ticket: str, row: TicketRow) -> TicketRow:
@@ -276,6 +316,19 @@ class DynamoTickets:
         """See `TicketStore`."""
         partition = keys.dynamo_tickets(run_id, round_number)
         return self._despite_conflicts(lambda: self._rows.change(partition, ticket, TicketRow, change))
+
+    def mark_seen(self, run_id: str, round_number: int, ticket: str, seen_at: float) -> bool:
+        """See `TicketStore`."""
+        return self._despite_conflicts(
+            lambda: self._rows.update_item(
+                keys.dynamo_tickets(run_id, round_number),
+                ticket,
+                UpdateExpression="SET #seen = :seen",
+                ConditionExpression="attribute_exists(PK) AND (attribute_not_exists(#seen) OR #seen <> :seen)",
+                ExpressionAttributeNames=_names("#seen"),
+                ExpressionAttributeValues={":seen": {"N": repr(seen_at)}},
+            )
+        )
 
     def count(self, opened: OpenRound, ticket: str, checked: TicketRow, receipt: Receipt) -> bool:
         """See `TicketStore`."""
@@ -352,7 +405,14 @@ def _opened(item: Any) -> Opened:
         int(item[GIVEN]["N"]),
         int(item[RECEIVED]["N"]),
         closed=CLOSED in item,
+        freed=int(item.get(FREED, {"N": 0})["N"]),
+        swept_at=float(item.get(SWEPT, {"N": 0})["N"]),
     )
+
+
+def _ticket(item: Any) -> TicketRow:
+    row = TicketRow.model_validate_json(item[BODY]["S"])
+    return row.model_copy(update={"seen_at": float(item[SEEN]["N"])}) if SEEN in item else row
 
 
 def _names(*expressions: str) -> dict[str, str]:

@@ -95,8 +95,8 @@ class Cloud:
         assert isinstance(answer.body, Ticket)
         return answer.body
 
-    def beat(self, who: str, ticket: Ticket, **path: str) -> Response:
-        body = json.dumps({"ticket": ticket.ticket}).encode()
+    def beat(self, who: str, ticket: Ticket, *, has_stopped: bool = False, **path: str) -> Response:
+        body = json.dumps({"ticket": ticket.ticket, **({"has_stopped": True} if has_stopped else {})}).encode()
         return add_heartbeat(self.rounds, Request(path={"id": ticket.round_id, **path}, body=body, **self._caller(who)))
 
     def offer(self, who: str, ticket: Ticket, update: bytes, **changed: object) -> Any:

@@ -46,6 +46,7 @@ class OpenDeployment(Deployment):
     idle: dict[str, str] = field(default_factory=lambda: {"retry-after": "30"})
     files: dict[str, bytes] = field(default_factory=dict)
     stored: bytes | None = None
+    handed_back: int = 0
     counted: list[bytes] = field(default_factory=list)
     offers: list[UpdateOffer] = field(default_factory=list)
     evaluations: list[EvaluationAnswer] = field(default_factory=list)
@@ -133,7 +134,9 @@ class OpenDeployment(Deployment):
             return Answer(204, self.idle, b"") if self.ticket is None or is_counted else _json(self.ticket)
         assert self.ticket is not None
         if name == "POST heartbeat":
-            assert Heartbeat.model_validate_json(body).ticket == self.ticket.ticket
+            beat = Heartbeat.model_validate_json(body)
+            assert beat.ticket == self.ticket.ticket
+            self.handed_back += beat.has_stopped
             return Answer(200, {}, b'{"seconds": 10}')
         if name == "POST evaluation":
             self.evaluations.append(EvaluationAnswer.model_validate_json(body))

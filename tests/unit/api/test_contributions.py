@@ -89,6 +89,53 @@ def test_who_asks_again_has_the_same_ticket_and_takes_no_second_seat(cloud: Clou
     assert cloud.ask("d-3").status == 204
 
 
+def test_a_silent_ticket_frees_its_seat_and_its_update_still_counts_once(cloud: Cloud) -> None:
+    cloud.open(goal=2, seats=2, deadline=START + 600)
+    silent, working = cloud.ticket("d-1"), cloud.ticket("d-2")
+    for seconds, status in ((29, 204), (2, 200)):
+        cloud.clock[0] += seconds
+        cloud.beat("d-2", working)
+        assert cloud.ask("d-3").status == status
+    cloud.clock[0] += 5
+    assert cloud.ask("d-4").status == 204, "the seat is freed only once"
+    late = cloud.ticket("d-3")
+    assert cloud.send("d-1", silent, update_of(silent)).counted
+    assert cloud.offer("d-1", silent, update_of(silent)).counted
+    assert cloud.send("d-2", working, update_of(working)).counted
+    assert refused(lambda: cloud.send("d-3", late, update_of(late))) == "update_late"
+    assert cloud.rounds.tickets.close("digits", "run", 1) == 2
+
+
+def test_a_ticket_that_is_handed_back_frees_its_seat_at_once(cloud: Cloud) -> None:
+    cloud.open(seats=1)
+    ticket = cloud.ticket("d-1")
+    assert cloud.ask("d-2").status == 204
+    for _ in range(2):
+        cloud.beat("d-1", ticket, has_stopped=True)
+    assert [cloud.ask(who).status for who in ("d-2", "d-3")] == [200, 204]
+    cloud.clock[0] += 5
+    assert cloud.ask("d-3").status == 204, "a sweep counts the same"
+    assert cloud.ticket("d-1").ticket == ticket.ticket, "a restarted device may send what it has stored"
+
+
+def test_a_refused_update_frees_its_seat(cloud: Cloud) -> None:
+    cloud.open(seats=1)
+    ticket = cloud.ticket("d-1")
+    refused(lambda: cloud.send("d-1", ticket, update_of(ticket, [9.0] * 5)))
+    assert cloud.ask("d-2").status == 200
+
+
+def test_a_heartbeat_leaves_the_row_as_earlier_versions_read_it(cloud: Cloud) -> None:
+    cloud.open()
+    ticket, tickets = cloud.ticket("d-1"), cloud.rounds.tickets
+    before = tickets.ticket("run", 1, ticket.ticket)
+    cloud.clock[0] += 20
+    cloud.beat("d-1", ticket)
+    (row,) = tickets.tickets("run", 1)
+    assert (tickets.ticket("run", 1, ticket.ticket), row.seen_at) == (before, START + 20)
+    assert "seen_at" not in row.model_dump_json()
+
+
 def test_without_work_a_client_learns_when_to_ask_again(cloud: Cloud) -> None:
     answer = cloud.ask("d-1")
     assert (answer.status, answer.headers["Retry-After"]) == (204, str(limits.IDLE_PAUSE_SECONDS))

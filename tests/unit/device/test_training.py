@@ -67,14 +67,14 @@ def test_a_device_that_trusts_one_mask_keeper_sends_nothing_that_is_not_masked_f
     for given in ({}, {"masks": masks.model_copy(update={"keeper": other}), "number_format": masked}):
         done = trainer.take_part(client.cloud.open_round(**given))
         assert (done.state, done.sent) == ("refused", 0)
-    assert client.cloud.asked_for == {}
+    assert (client.cloud.asked_for, client.cloud.handed_back) == ({"POST heartbeat": 2}, 2)
     assert trainer.take_part(client.cloud.open_round(masks=masks, number_format=masked)).state == "counted"
     assert [*weights.decode(client.cloud.counted[0])] == ["masked"]
 
 
 def test_a_ticket_that_requires_an_unknown_feature_is_declined(client: Client):
     done = client.start().take_part(client.cloud.open_round(requires=("int2", "int8")))
-    assert (done.state, client.cloud.asked_for) == ("refused", {})
+    assert (done.state, client.cloud.asked_for, client.cloud.handed_back) == ("refused", {"POST heartbeat": 1}, 1)
     assert done.reason == "the round requires int2, which this version of Edgetrain lacks: upgrade it"
     assert (
         client.start().take_part(client.cloud.open_round(requires=("int8",), update_format="int8")).state == "counted"

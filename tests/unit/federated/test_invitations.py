@@ -18,9 +18,9 @@ def test_about_as_many_as_there_are_seats_are_drawn_and_others_in_each_round():
     assert len(first & second) < 40
 
 
-@pytest.mark.parametrize(("available", "pause", "after"), [(3, 1, 2), (1_000, 20, 40), (100_000, 2_000, 75)])
+@pytest.mark.parametrize(("available", "pause", "after"), [(3, 1, 2), (1_000, 20, 10), (100_000, 2_000, 10)])
 def test_the_others_may_join_after_the_drawn_clients_had_time(available: int, pause: float, after: float):
-    """In a small fleet the others follow at once, in a large one after a quarter of the time, long before the round gives up."""
+    """In a small fleet the others follow at once, in a large one after ten seconds, long before the round gives up."""
     row = opened(seats=2, available=available)
     assert len(invited(row, 50, after - 0.1, pause)) < 50
     assert len(invited(row, 50, after, pause)) == 50
@@ -28,3 +28,10 @@ def test_the_others_may_join_after_the_drawn_clients_had_time(available: int, pa
 
 def test_a_fleet_that_has_room_is_not_drawn():
     assert len(invited(opened(seats=5, available=3), 3)) == 3
+
+
+@pytest.mark.parametrize("wait", [300, 1_800])
+def test_a_large_fleet_fills_its_seats_with_the_clients_that_ask_in_time(wait: float):
+    in_time = 500  # of 10,000 that ask every 200 seconds
+    assert 70 < len(invited(opened(seats=100, available=10_000, wait=wait), in_time, pause=200)) < 130
+    assert len(invited(opened(seats=1_300, available=100_000, wait=wait), in_time, pause=2_000)) == in_time

@@ -4,17 +4,19 @@ import base64
 import hashlib
 import re
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from edgetrain import keys
 from edgetrain.contracts import FailRunRequest, Manifest, Refusal, WriteReportRequest
-from edgetrain.history.facts import RunFacts
+from edgetrain.history.facts import RunFacts, TicketOutcomes
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting import prices
 from edgetrain.reporting.comparison import comparison
 from edgetrain.reporting.costs import cost_of
 from edgetrain.reporting.page import report
+from edgetrain.reporting.sections import ticket_paragraphs
 from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.write_report import write_report
 from edgetrain.stores.base import read_record
@@ -236,3 +238,15 @@ def test_a_run_whose_rounds_drew_no_client_has_a_report(world):
     world.evaluate()
     publish(world)
     stands_alone(parse(written(world)))
+
+
+@pytest.mark.parametrize(("rounds", "catches_up", "warns"), [(6, False, True), (5, False, False), (6, True, False)])
+def test_the_report_warns_if_the_same_devices_are_always_late(rounds: int, catches_up: bool, warns: bool):
+    tickets = TicketOutcomes()
+    for number in range(rounds):
+        is_late = not (catches_up and number % 2)
+        accepted = () if is_late else (SimpleNamespace(client="slow"),)
+        tickets.add(SimpleNamespace(tickets=4, lost=1, late=("slow",) * is_late, accepted=accepted))
+    text = "".join(map(str, ticket_paragraphs(tickets)))
+    assert f"browsers: {4 * rounds}. Lost, because their client failed, stopped or fell silent: {rounds}." in text
+    assert ("counted in 0 of their next 5 rounds" in text, "hardly ever" in text) == (warns, warns)

@@ -127,6 +127,18 @@ def test_a_device_that_drops_out_costs_the_round_nothing(mixed: Mixed) -> None:
     assert late.value.code == "update_late"
 
 
+@pytest.mark.parametrize(("silence", "lost", "late"), [(29, 0, ("d-gone",)), (30, 1, ())])
+def test_the_seal_tells_lost_tickets_from_late_ones(
+    mixed: Mixed, silence: int, lost: int, late: tuple[str, ...]
+) -> None:
+    mixed.begin()
+    mixed.ticket("d-gone")
+    mixed.train(mixed.cohort())
+    mixed.now += silence
+    mixed.seal()
+    assert (mixed.sealed().lost, mixed.sealed().late) == (lost, late)
+
+
 def test_devices_do_not_replace_the_quorum_of_functions(mixed: Mixed) -> None:
     """There is one update of a device and none of a function, but four functions' clients require a quorum of four."""
     mixed.begin()

@@ -76,6 +76,12 @@ export class Contributions {
     }
   }
 
+  /** Let another client have the ticket's seat. If this request fails, the missing heartbeats soon say the same. */
+  handBack({ round_id: roundId, ticket }: Ticket): void {
+    const request = { ...postRequest({ ticket, has_stopped: true }), keepalive: true };
+    this.api.call(`/rounds/${encodeURIComponent(roundId)}/heartbeat`, request, KINDS).catch(() => undefined);
+  }
+
   /** Offer and upload an update. Returns when the service has accepted it. */
   async send(work: Ticket, trained: Trained, sha256: string): Promise<void> {
     const { round_id: roundId, ticket, privacy } = work;

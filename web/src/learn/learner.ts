@@ -113,6 +113,9 @@ export class Learner {
       return { ticket, trained, failure: null };
     } catch (error) {
       const failure = failureOf(error);
+      if (signal.aborted || failure.kind === "training-astray" || !ROUND_FAILURES.has(failure.kind)) {
+        this.contributions.handBack(ticket);
+      }
       if (signal.aborted || !ROUND_FAILURES.has(failure.kind)) {
         throw failure;
       }
