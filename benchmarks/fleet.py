@@ -118,14 +118,14 @@ def live(device: DeviceApi, specs: Sequence[TensorSpec], times: Times, over: thr
 
 
 def take_part(device: DeviceApi, ticket: Ticket, specs: Sequence[TensorSpec], times: Times) -> None:
-    times.of("fetch the model", lambda: b"".join(device.file(ticket.weights.url)))
+    times.of("fetch the model", lambda: b"".join(device.transfers.download(ticket.weights.url, ticket.weights.size)))
     times.of("heartbeat", lambda: device.heartbeat(ticket))
     update = made_up(ticket, specs)
     digest = hashlib.sha256(update).hexdigest()
     offer = UpdateOffer(ticket=ticket.ticket, num_examples=AVAILABILITY.examples, size=len(update), sha256=digest)
     upload = times.of("offer the update", lambda: device.offer(ticket, offer)).upload
     if upload is not None:
-        times.of("upload it", lambda: device.upload(upload, update))
+        times.of("upload it", lambda: device.transfers.put(upload.url, upload.headers, update))
     if not times.of("have it counted", lambda: device.offer(ticket, offer)).counted:
         raise SystemExit(f"an update of {ticket.client} was uploaded and is not found")
 

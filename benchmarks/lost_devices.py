@@ -12,7 +12,7 @@ import statistics
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import boto3
 import numpy as np
@@ -89,7 +89,7 @@ class Fleet:
             BillingMode="PAY_PER_REQUEST",
         )
         self._wanted, self._size, self._drop_out, self._hands_back = wanted, size, drop_out, hands_back
-        self._bucket: Any = Bucket(folder)
+        self._bucket = cast("Any", Bucket(folder))
         self._now, self._is_complete, self._tokens = 1e9, False, itertools.count()
         self._rounds = Rounds(DynamoTickets(dynamodb, TABLE), self, self._bucket, self._bucket, lambda: self._now)
         self._devices = DynamoDevices(TableRows(dynamodb, TABLE))

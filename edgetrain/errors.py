@@ -484,6 +484,10 @@ class ApiUnavailable(TransientError):
     """The API, or a service behind it, does not respond. The message says when to try again, if that is known."""
 
 
+class TransferUnfinished(ApiUnavailable):
+    """A function's time is over during a download or an upload. Its next invocation continues."""
+
+
 class NetworkMissing(UsageError):
     """This machine has no network connection, or does not have the given address, so other devices cannot reach it."""
 

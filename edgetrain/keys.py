@@ -321,6 +321,15 @@ def update(run_id: str, round_number: int, client: str) -> str:
     return round_prefix(run_id, round_number) + f"updates/{client}.safetensors"
 
 
+#: Parts of updates that devices and sites have not finished uploading.
+UPLOADS_PREFIX: Final = "uploads/"
+
+
+def update_parts(run_id: str, round_number: int, client: str = "") -> str:
+    """Return the prefix of the parts of a client's update, or of all in a round."""
+    return f"{UPLOADS_PREFIX}{run_id}/{round_number}/{client and client + '/'}"
+
+
 def tally(run_id: str, round_number: int, work: str, client: str) -> str:
     """Return the key of a device's tally from a round's training, or from the evaluation of its model."""
     return round_prefix(run_id, round_number) + f"tallies/{work}/{client}.json"

@@ -54,6 +54,13 @@ STS_REQUESTS_PER_SECOND: Final = 600
 
 # Amazon S3: smaller objects are written by one request, larger ones in parts of this size. A writer keeps one part in memory.
 PART_BYTES: Final = 16 * MIB
+S3_PUT_BYTES: Final = 5 * 1024 * MIB  # an update is stored by one request, so that S3 checks its SHA-256
+# Transfers of devices and sites (docs/adr/0055-transfers-in-parts.md): larger files go in parts, which shrink on a bad link.
+TRANSFER_PART_BYTES: Final = 8 * MIB
+MIN_PART_BYTES: Final = 256 * KIB
+PARTS_PER_OFFER: Final = 16
+UPLOAD_SETBACKS: Final = 1  # how often the API may ask again for bytes that it has got, before the client pauses
+JOINED_BYTES_A_SECOND: Final = 25_000_000  # a careful rate at which a function reads, checks and stores parts
 
 # A training process caches the features of frozen layers in memory up to the first size, and on disk up to the second
 # (edgetrain.runtime.features).
@@ -246,6 +253,7 @@ SITE_ANSWER_BYTES: Final = 2 * MIB
 SITE_DECLARATION_BYTES: Final = 300_000  # its row may have 400 KB; each run with other noise adds 80 bytes
 SITE_WORK_DAYS: Final = 7  # a run that is resumed later gets a new update, which is charged again
 SITE_FILES_DAYS: Final = SITE_WORK_DAYS - 2  # for which a trainer's files are reused: two jobs of a day may follow
+SITE_FILE_BYTES: Final = 20_000_000_000  # the courier checks and stores a file within one invocation
 SITE_POLL_SECONDS: Final = 5  # between the requests of a site on a server
 SITE_WAIT_SECONDS: Final = 960  # a site's function may take 900
 MAX_EVALUATION_CLIENTS: Final = 1_000  # EvaluateModel tests on them one after the other

@@ -5,6 +5,8 @@ from typing import Protocol
 
 from edgetrain.federated.headers import ByteSource
 from edgetrain.stores.base import StoredObject, Written
+from edgetrain.stores.parts import PartsStore
+from edgetrain.support.pieces import Parted
 
 Row = list[int | float]
 
@@ -93,7 +95,7 @@ class VersionStore(Protocol):
         ...
 
 
-class Uploads(VersionStore, Protocol):
+class Uploads(VersionStore, PartsStore, Protocol):
     """A bucket to which clients upload."""
 
     def find(self, key: str) -> StoredObject | None:
@@ -108,6 +110,10 @@ class Uploads(VersionStore, Protocol):
         """Store an object unless the key has one."""
         ...
 
-    def presigned_put(self, key: str, *, size: int, sha256: str, seconds: int) -> tuple[str, dict[str, str]]:
+    def put_hashed_once(self, key: str, body: Parted, sha256: bytes) -> Written:
+        """Store an object unless the key has one. Raises `DataInvalid` if the body has another SHA-256."""
+        ...
+
+    def presigned_put(self, key: str, *, size: int, sha256: str | None, seconds: int) -> tuple[str, dict[str, str]]:
         """Return a URL that accepts exactly these bytes, once, for `seconds`, and the headers that the upload needs."""
         ...

@@ -86,6 +86,22 @@ TRANSIENT: Final = (
     ),
 )
 
+#: For a site's courier, which keeps what it has transferred.
+TRIES_OF_TRANSFERS: Final = (
+    Tries(
+        errors=(errors.TransferUnfinished.__name__,),
+        reason="the function's time was over, and the next invocation continues; these fill the longest wait of a round",
+        attempts=110,
+        longest_delay=2,
+    ),
+    Tries(
+        errors=(errors.TransientError.__name__,),
+        reason="the link to the operator is down; this waits for about five minutes",
+        attempts=24,
+    ),
+    *(tries for tries in TRANSIENT if tries.errors != (errors.TransientError.__name__,)),
+)
+
 #: For TrainClient. Step Functions uses the first retrier that names the error.
 TRIES_OF_TRAINING: Final = (
     *_OF_FUNCTIONS,

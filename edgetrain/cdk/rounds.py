@@ -56,6 +56,7 @@ from edgetrain.support.key_patterns import (
     TALLIES,
     TEST_DATA,
     TICKETS,
+    UPDATE_PARTS,
     UPDATES,
     VALIDATION_DATA,
     VERSIONS,
@@ -83,7 +84,12 @@ STATES: Final[dict[str, StateSpec]] = {
         access=Access(
             data=Objects(reads=(DATA_POINTER, DATA_INDEX)),
             models=Objects(reads=(PROGRAMS, STRATEGIES, *BASE_VERSIONS)),
-            runs=Objects(reads=(RUN, INITIAL, EVALUATED, REPORTED), writes=(RUN, INITIAL), lists=(DELETIONS,)),
+            runs=Objects(
+                reads=(RUN, INITIAL, EVALUATED, REPORTED),
+                writes=(RUN, INITIAL),
+                writes_parts=(INITIAL,),
+                lists=(DELETIONS,),
+            ),
             state_table=(RUN_ROWS, READS_BUDGETS, READS_SITES),
         ),
         # It copies the initial weights.
@@ -133,7 +139,13 @@ STATES: Final[dict[str, StateSpec]] = {
     ),
     "SealRound": StateSpec(
         access=Access(
-            runs=Objects(reads=(RUN, COHORT, SEALED), reads_versions=(UPDATES,), writes=(SEALED,)),
+            runs=Objects(
+                reads=(RUN, COHORT, SEALED),
+                reads_versions=(UPDATES,),
+                writes=(SEALED,),
+                lists_versions=(UPDATE_PARTS,),
+                deletes_versions=(UPDATE_PARTS,),
+            ),
             state_table=(
                 Rows(actions=("PutItem",), partitions=(SEALS, CLIENT_ROWS)),
                 Rows(actions=("BatchGetItem",), partitions=(CLIENT_ROWS,)),
@@ -188,7 +200,7 @@ STATES: Final[dict[str, StateSpec]] = {
     ),
     "PublishModel": StateSpec(
         access=Access(
-            models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,)),
+            models=Objects(reads=(PROGRAMS, MODELS), writes=(MODELS,), writes_parts=(MODELS,)),
             runs=Objects(reads=(RUN, GLOBALS, EVALUATED, REPORTED, STATISTICS, QUALITY)),
             state_table=(RUN_ROWS, READS_BUDGETS, Rows(actions=("PutItem", "Query"), partitions=(VERSIONS,))),
         ),

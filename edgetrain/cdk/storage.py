@@ -131,6 +131,12 @@ class Stores(Construct):
                     ],
                 ),
                 s3.LifecycleRule(
+                    id="AbandonedParts",
+                    prefix=keys.UPLOADS_PREFIX,
+                    expiration=ABANDONED_UPLOAD,
+                    noncurrent_version_expiration=Duration.days(1),
+                ),
+                s3.LifecycleRule(
                     id="NoncurrentVersions",
                     noncurrent_version_expiration=NONCURRENT_FOR,
                     expired_object_delete_marker=True,

@@ -27,6 +27,7 @@ def check_memory(memory: FunctionMemory, run_input: RunInput, spec: TaskSpec, cl
         InvalidRunInput: they cannot; the message names the settings that change this.
     """
     _check_tensors(run_input, spec)
+    _check_update(run_input, spec.exchanged(client))
     needs = [("server_memory_size", memory.server_mb, server_mb(spec, client), "publishing it")]
     if run_input.functions:
         causes = ", ".join(cause for cause, _ in _auxiliary_copies(run_input, spec, client))
@@ -57,6 +58,15 @@ def _check_tensors(run_input: RunInput, spec: TaskSpec) -> None:
         )
 
 
+def _check_update(run_input: RunInput, exchanged: TaskSpec) -> None:
+    least_share = 1.5 if run_input.secure_aggregation else 0.25 if run_input.update_format == "int8" else 1
+    if (size := least_share * exchanged.model_bytes) > limits.S3_PUT_BYTES:
+        raise InvalidRunInput(
+            f"an update of task {exchanged.task!r} has at least {size / 1e9:.1f} GB: expected at most {limits.S3_PUT_BYTES / 1e9:.1f}, "
+            "which S3 takes in one request; train fewer weights, such as an adapter beside `frozen` ones"
+        )
+
+
 def client_mb(run_input: RunInput, spec: TaskSpec, client: ClientSettings) -> int:
     """Return the least megabytes with which a function trains a client."""
     return _megabytes(spec, CLIENT_COPIES + sum(copies for _, copies in _auxiliary_copies(run_input, spec, client)))
@@ -66,7 +76,10 @@ def server_mb(spec: TaskSpec, client: ClientSettings) -> int:
     """Return the least megabytes of the other functions that hold the whole model.
 
     Besides the global model, freezing takes the weights in LiteRT's order and the finished file, and evaluating the engine's weights.
+    A trainer's weights without auxiliary tensors are only copied, in parts.
     """
+    if spec.trainer is not None and not spec.frozen and not client.further:
+        return RUNTIME_MB
     copies = 2 if spec.frozen else 1 if spec.trainer is None else 0
     return _megabytes(spec, 1 + _auxiliary_share(spec, client) + copies)
 

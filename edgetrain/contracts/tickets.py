@@ -192,12 +192,26 @@ class EvaluationAnswer(Contract):
     tally: Tally | None = optional("Of the ticket's weights. Without it, the device says that it cannot measure them.")
 
 
+class UploadPart(Contract):
+    """The URL for uploading `size` bytes of an update from `offset` on, with `PUT` and these headers."""
+
+    offset: int = Field(ge=0)
+    size: int = Field(ge=1)
+    url: str
+    headers: dict[str, str]
+
+
 class Upload(Contract):
     """The URL for uploading an update with `PUT` and these headers."""
 
     url: str = Field(description="URL for a single upload of the announced bytes. Do not log it.")
     headers: dict[str, str]
     expires_at: str = Field(description="UTC, ISO 8601.")
+    parts: tuple[UploadPart, ...] = Field(
+        default=(),
+        exclude_if=lambda parts: not parts,
+        description="With `X-Part-Bytes`, instead of `url`: the next parts that are missing. Upload them in order, and offer again.",
+    )
 
 
 class UpdateReply(Contract):

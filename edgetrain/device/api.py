@@ -3,9 +3,11 @@
 import base64
 import json
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
+from functools import partial
+from itertools import chain, repeat
 from typing import Any, Final, TypeVar
 from urllib.parse import quote, urlencode
 
@@ -29,13 +31,14 @@ from edgetrain.contracts import (
     Ticket,
     UpdateOffer,
     UpdateReply,
-    Upload,
 )
 from edgetrain.contracts.tickets import TicketId
 from edgetrain.device.http import Answer, Http
 from edgetrain.device.identity import Identity
 from edgetrain.device.queue import Sighting
+from edgetrain.device.transfers import Transfers
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnknown
+from edgetrain.federated.headers import ByteSource, MemorySource
 from edgetrain.federated.protocol.features import CODE, FEATURES, METRICS
 from edgetrain.fleet.purposes import Purpose
 from edgetrain.fleet.software import RUNS_ANY_MODEL, USER_AGENT
@@ -52,8 +55,6 @@ TRUSTED_SECONDS: Final = limits.DEVICE_CLOCK_SECONDS / 2
 CONFLICT: Final = 409
 #: The API's error code if the same token has changed something before.
 TOKEN_USED: Final = "token_used"  # noqa: S105 - a code
-#: S3's status for an upload to an existing name: the first upload arrived, but its answer was lost.
-STORED_BEFORE: Final = 412
 
 
 @dataclass(frozen=True)
@@ -88,8 +89,15 @@ class DeviceApi:
     """The API as seen by one device."""
 
     def __init__(
-        self, identity: Identity, key: PrivateKey, http: Http, *, clock: Callable[[], float] = time.time
+        self,
+        identity: Identity,
+        key: PrivateKey,
+        http: Http,
+        *,
+        clock: Callable[[], float] = time.time,
+        transfers: Transfers | None = None,
     ) -> None:
+        self.transfers = transfers or Transfers(http)
         self._identity, self._key, self._http, self._clock = identity, key, http, clock
         self._ahead = 0.0  # how far the API's clock is ahead of ours
         self._kept: tuple[str, float] = ("", 0.0)  # the token for reading requests, and the time until which it is used
@@ -128,14 +136,6 @@ class DeviceApi:
         }
         _done(self._call("POST", "/device/feedback", json.dumps(body).encode(), JSON))
 
-    def file(self, url: str) -> Iterator[bytes]:
-        """Download a model's file in pieces.
-
-        Raises:
-            ApiUnavailable: the download fails or is incomplete.
-        """
-        return self._http.pieces(url)
-
     # --- training
 
     def next_task(
@@ -155,38 +155,19 @@ class DeviceApi:
         body = Heartbeat(ticket=ticket.ticket, has_stopped=has_stopped).model_dump_json().encode()
         _done(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/heartbeat", body, JSON))
 
-    def offer(self, ticket: Ticket, offer: UpdateOffer) -> UpdateReply:
+    def offer(self, ticket: Ticket, offer: UpdateOffer, part_bytes: int | None = None) -> UpdateReply:
         """Offer an update: the answer says that it counts, or where to upload it first. Raises as `model` does."""
-        body = offer.model_dump_json().encode()
-        path = f"/device/rounds/{quote(ticket.round_id, safe='')}/updates"
-        return self._read(UpdateReply, _done(self._call("POST", path, body, JSON)))
+        return self._offer(f"/device/rounds/{quote(ticket.round_id, safe='')}/updates", offer, part_bytes)
 
-    def send_update(
-        self, ticket: Ticket, offer: UpdateOffer, update: bytes, uploaded: Callable[[], None] = lambda: None
-    ) -> None:
-        """Offer an update, upload it, call `uploaded`, and offer it again. The call can be repeated. Raises as `model` does."""
-        reply = self.offer(ticket, offer)
-        if reply.upload is not None:
-            self.upload(reply.upload, update)
-            uploaded()
-            reply = self.offer(ticket, offer.model_copy(update={"tally": None}))
-        if not reply.counted:
-            raise ApiUnavailable("the API did not find the uploaded update")
+    def send_update(self, ticket: Ticket, offer: UpdateOffer, update: bytes) -> None:
+        """Offer and upload an update until it counts. The call can be repeated. Raises as `model` does."""
+        offers = chain([offer], repeat(offer.model_copy(update={"tally": None})))
+        self.transfers.upload(lambda size: self.offer(ticket, next(offers), size), MemorySource(update))
 
     def send_evaluation(self, ticket: Ticket, tally: Tally | None) -> None:
         """Answer a ticket whose work is `evaluate`; None if the device cannot measure. The call can be repeated. Raises as `model` does."""
         body = EvaluationAnswer(ticket=ticket.ticket, tally=tally).model_dump_json().encode()
         _done(self._call("POST", f"/device/rounds/{quote(ticket.round_id, safe='')}/evaluation", body, JSON))
-
-    def upload(self, upload: Upload, body: bytes) -> None:
-        """Upload an update to the URL that the API returned.
-
-        Raises:
-            ApiUnavailable: it did not arrive; the answer to a new offer shows whether to retry.
-        """
-        status = self._http.request("PUT", upload.url, upload.headers, body).status
-        if not 200 <= status < 300 and status != STORED_BEFORE:
-            raise ApiUnavailable(f"the upload failed with status {status}")
 
     # --- sites
 
@@ -204,20 +185,15 @@ class DeviceApi:
             message = f"this version of Edgetrain does not understand the ticket's {field}: upgrade the site"
             raise WorkUnknown(message, named.run_id, named.ticket) from error
 
-    def site_answer(self, answer: SiteAnswer, update: bytes = b"") -> None:
+    def site_answer(self, answer: SiteAnswer, update: bytes | ByteSource = b"") -> None:
         """End the site's work, with the update that the answer offers. The call can be repeated. Raises as `model` does."""
-        if 0 < len(update) <= limits.INLINE_UPDATE_BYTES:
+        if isinstance(update, bytes) and 0 < len(update) <= limits.INLINE_UPDATE_BYTES:
             answer = answer.model_copy(update={"update": base64.b64encode(update).decode()})
-
-        def sent() -> UpdateReply:
-            return self._read(
-                UpdateReply, _done(self._call("POST", "/device/site/answers", answer.model_dump_json().encode(), JSON))
-            )
-
-        if (upload := sent().upload) is not None:
-            self.upload(upload, update)
-            if not sent().counted:
-                raise ApiUnavailable("the API did not find the uploaded update")
+        offer = partial(self._offer, "/device/site/answers", answer)
+        if answer.offer is None:
+            offer(None)
+        else:
+            self.transfers.upload(offer, MemorySource(update) if isinstance(update, bytes) else update)
 
     def site_declare(self, declaration: SiteDeclaration) -> bool:
         """Say what a run must bring. Returns False if the deployment is too old to understand it. Raises as `model` does."""
@@ -232,6 +208,11 @@ class DeviceApi:
         _done(self._call("POST", "/device/site/leave", b"", {}))
 
     # --- all of it
+
+    def _offer(self, path: str, message: Contract, part_bytes: int | None) -> UpdateReply:
+        """The size of parts is a header, because earlier deployments ignore that, but refuse an unknown field."""
+        headers = JSON | ({} if part_bytes is None else {"X-Part-Bytes": str(part_bytes)})
+        return self._read(UpdateReply, _done(self._call("POST", path, message.model_dump_json().encode(), headers)))
 
     def _read(self, kind: type[Reply], reply: Answer) -> Reply:
         try:

@@ -156,7 +156,7 @@ class Device:
         assigned, missing = self._api.model(self.task, self.models.state.etag, every), None
         self.requested_pause = assigned.seconds
         try:
-            done = self.models.update(assigned, self._api.file)
+            done = self.models.update(assigned, self._api.transfers.download)
         except ReleaseRefused as error:
             done = f"rejected a new version: {error}"
         except OSError as error:

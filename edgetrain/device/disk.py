@@ -6,8 +6,6 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from edgetrain.errors import ApiUnavailable
-
 #: Suffix of a file that is not complete yet.
 UNFINISHED: Final = ".part"
 
@@ -52,18 +50,17 @@ def write_file(disk: Disk, path: Path, pieces: Iterable[bytes]) -> None:
         disk.sync(file)
 
 
-def replace_file(disk: Disk, path: Path, body: bytes | Iterable[bytes]) -> None:
+def replace_file(disk: Disk, path: Path, body: bytes) -> None:
     """Replace a file atomically: readers see the old or the new content, even after an interruption.
 
     Raises:
         OSError: it cannot be written (a full disk); the old content stays.
-        ApiUnavailable: the pieces are a download, which has failed; the old content stays.
     """
     unfinished = path.with_name(path.name + UNFINISHED)
     try:
-        write_file(disk, unfinished, [body] if isinstance(body, bytes) else body)
+        write_file(disk, unfinished, [body])
         disk.replace(unfinished, path)
-    except (OSError, ApiUnavailable):
+    except OSError:
         disk.remove(unfinished)
         raise
     disk.sync_folder(path.parent)

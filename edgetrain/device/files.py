@@ -1,20 +1,51 @@
-"""Cache the files that tickets name under their SHA-256, so that an unchanged program is downloaded once."""
+"""Download files to the disk, and cache those that tickets name under their SHA-256, so that a program is downloaded once."""
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from pathlib import Path
 
 from edgetrain.contracts import TaskFile
-from edgetrain.device.disk import Disk, replace_file
+from edgetrain.device.disk import UNFINISHED, Disk
 from edgetrain.device.http import checked
+from edgetrain.errors import ApiUnavailable
 from edgetrain.support.pieces import pieces_of, sha256_of_file
+
+NAME = "a file of the task"
+#: Yields the file at a URL, which has a size, from a byte on.
+Download = Callable[[str, int, int], Iterable[bytes]]
+
+
+def download_file(disk: Disk, path: Path, file: TaskFile, download: Download, name: str) -> None:
+    """Make `path` this file. What an earlier call has received is kept, also by another process; wrong content is removed.
+
+    Raises:
+        ApiUnavailable: the download has failed, or has other content. The error names the file by `name`.
+        OSError: the disk is full or broken. No part of the file remains.
+    """
+    if path.is_file() and sha256_of_file(path) == file.sha256:
+        return
+    unfinished = path.with_name(path.name + UNFINISHED)
+    try:
+        with unfinished.open("ab") as target:
+            for piece in download(file.url, file.size, target.tell()):
+                disk.write(target, piece)
+                if target.tell() > file.size:
+                    break
+            disk.sync(target)
+    except OSError:
+        disk.remove(unfinished)
+        raise
+    if sha256_of_file(unfinished) != file.sha256:
+        disk.remove(unfinished)
+        raise ApiUnavailable(f"{name} does not match its SHA-256 {file.sha256}")
+    disk.replace(unfinished, path)
+    disk.sync_folder(path.parent)
 
 
 class KeptFiles:
     """The cached files in one folder."""
 
-    def __init__(self, folder: Path, disk: Disk, download: Callable[[str], Iterable[bytes]]) -> None:
+    def __init__(self, folder: Path, disk: Disk, download: Download) -> None:
         self._folder, self._disk, self._download = folder, disk, download
         folder.mkdir(parents=True, exist_ok=True)
 
@@ -25,10 +56,12 @@ class KeptFiles:
             ApiUnavailable: the download failed, or has other content.
         """
         body = self.find(file.sha256)
-        if body is None:
-            body = b"".join(self._downloaded(file))
-            self.keep(file.sha256, body)
-        return body
+        if body is not None:
+            return body
+        try:
+            return self._path_of(file).read_bytes()
+        except OSError:  # a device with a full disk still trains
+            return b"".join(checked(self._download(file.url, file.size, 0), NAME, file.size, file.sha256))
 
     def pieces(self, file: TaskFile) -> Iterator[bytes]:
         """Return the content of a file that may not fit in memory. It is downloaded unless the cached one is intact.
@@ -37,13 +70,12 @@ class KeptFiles:
             ApiUnavailable: as `read`.
             OSError: the disk is full.
         """
-        path = self._folder / file.sha256
-        if not path.is_file() or sha256_of_file(path) != file.sha256:
-            replace_file(self._disk, path, self._downloaded(file))
-        return pieces_of(path)
+        return pieces_of(self._path_of(file))
 
-    def _downloaded(self, file: TaskFile) -> Iterator[bytes]:
-        return checked(self._download(file.url), "a file of the task", file.size, file.sha256)
+    def _path_of(self, file: TaskFile) -> Path:
+        path = self._folder / file.sha256
+        download_file(self._disk, path, file, self._download, NAME)
+        return path
 
     def find(self, sha256: str) -> bytes | None:
         """Return the cached bytes with this SHA-256, or None."""
@@ -53,14 +85,9 @@ class KeptFiles:
             return None
         return body if hashlib.sha256(body).hexdigest() == sha256 else None
 
-    def keep(self, sha256: str, body: bytes) -> None:
-        """Cache bytes under their SHA-256 until the next sweep."""
-        with suppress(OSError):  # if the disk is full, the file is downloaded or computed again next time
-            replace_file(self._disk, self._folder / sha256, body)
-
     def sweep(self, keep: Iterable[TaskFile]) -> None:
-        """Remove all files except these."""
+        """Remove all files except these, and what has arrived of them."""
         kept = {file.sha256 for file in keep}
         for path in self._folder.iterdir():
-            if path.name not in kept:
+            if path.name.removesuffix(UNFINISHED) not in kept:
                 self._disk.remove(path)

@@ -15,7 +15,7 @@ from edgetrain.support.proxies import pools
 CONNECT_SECONDS: Final = 10
 #: Slightly longer than API Gateway's own time-out; for files, the time between two pieces.
 READ_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS + 5
-PIECE_BYTES: Final = 256 * limits.KIB
+PIECE_BYTES: Final = 64 * limits.KIB
 #: Connections to one host: a training client sends heartbeats from a second thread.
 CONNECTIONS: Final = 2
 
@@ -36,8 +36,8 @@ class Http(Protocol):
         """Send one request and return the whole answer, whatever its status."""
         ...
 
-    def pieces(self, url: str) -> Iterator[bytes]:
-        """Download the content of a URL in pieces."""
+    def pieces(self, url: str, start: int = 0) -> Iterator[bytes]:
+        """Download the content of a URL in pieces, from byte `start` on."""
         ...
 
 
@@ -58,14 +58,20 @@ class UrllibHttp:
             raise ApiUnavailable(f"{_host(url)} does not respond: {type(error).__name__}") from error
         return Answer(reply.status, {name.lower(): value for name, value in reply.headers.items()}, reply.data)
 
-    def pieces(self, url: str) -> Iterator[bytes]:
+    def pieces(self, url: str, start: int = 0) -> Iterator[bytes]:
         """See `Http`. A presigned URL is a secret, so no error message contains it."""
+        headers = {"Range": f"bytes={start}-"} if start else {}
         try:
-            reply = self._pool_to(url).request("GET", url, preload_content=False, redirect=False)
+            reply = self._pool_to(url).request("GET", url, headers=headers, preload_content=False, redirect=False)
             try:
-                if reply.status != 200:
+                is_rest = reply.status == 206 and reply.headers.get("Content-Range", "").startswith(f"bytes {start}-")
+                if reply.status != 200 and not is_rest:
                     raise ApiUnavailable(f"{_host(url)} returned status {reply.status} instead of a file")
-                yield from reply.stream(PIECE_BYTES)
+                known = 0 if is_rest else start  # a proxy may ignore the range
+                for piece in reply.stream(PIECE_BYTES):
+                    if len(piece) > known:
+                        yield piece[known:]
+                    known = max(0, known - len(piece))
             finally:
                 reply.close()
         except urllib3.exceptions.HTTPError as error:

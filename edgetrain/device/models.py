@@ -5,7 +5,7 @@ before the one that it no longer names is removed. So a version can run after an
 """
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -16,6 +16,7 @@ from edgetrain.detection.detections import Detection
 from edgetrain.device.api import Told
 from edgetrain.device.disk import Disk
 from edgetrain.device.doubts import Doubts
+from edgetrain.device.files import Download
 from edgetrain.device.offers import Offer, checked_offer, checked_order
 from edgetrain.device.releases import Releases
 from edgetrain.device.state import State, StateFile, Trial
@@ -32,7 +33,6 @@ CRASHED: Final = f"the program crashed {limits.DEVICE_TRIAL_STARTS} times while 
 #: Loads a release's folder and runs its manifest's test; raises `SelfTestFailed`.
 Load = Callable[[Path, GoldenTest | None], Predictor]
 #: Downloads the file at a URL.
-Download = Callable[[str], Iterable[bytes]]
 
 
 @dataclass(frozen=True)
@@ -110,6 +110,7 @@ class Models:
     def _install(self, model: DeviceModel, followed: dict[str, Any], offer: Offer, download: Download) -> str | None:
         if self.running is not None and self.running.release == offer.release:
             self._change(**followed)
+            self._sweep()
             return None
         self._releases.fetch(offer, download)
         predictor = self._tested(offer.release, offer.manifest.golden)
@@ -137,11 +138,11 @@ class Models:
         self._change(testing=Trial(release=release, starts=starts))
         return self._load(self._releases.path(release), golden)
 
-    def _sweep(self) -> None:
+    def _sweep(self, *, keeps_download: bool = False) -> None:
         with self._lock:
             state = self.state
             tested = None if state.testing is None else state.testing.release
-            self._releases.sweep([state.running, state.fallback, tested])
+            self._releases.sweep([state.running, state.fallback, tested], keeps_download=keeps_download)
 
     # --- predictions
 
@@ -205,7 +206,7 @@ class Models:
                 again = trial.model_copy(update={"starts": trial.starts + 1})
                 self._file.remember(state.model_copy(update={"trial": again}))
             self._load_or_fall_back(state.running)
-        self._sweep()
+        self._sweep(keeps_download=True)
 
     def _load_or_fall_back(self, release: str) -> None:
         manifest = self._releases.manifest(release)

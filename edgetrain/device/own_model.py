@@ -9,7 +9,8 @@ from edgetrain.contracts import Manifest
 from edgetrain.detection.detections import Detection
 from edgetrain.device.api import Told
 from edgetrain.device.doubts import Doubts
-from edgetrain.device.models import Download, Running
+from edgetrain.device.files import Download
+from edgetrain.device.models import Running
 from edgetrain.device.state import State
 from edgetrain.errors import UsageError
 from edgetrain.prediction.answers import Answers

@@ -1,21 +1,18 @@
 """Store the versions of a task on the device's disk. Each is a folder that appears only when it is complete."""
 
-import hashlib
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from pathlib import Path
-from typing import Final
 
 from pydantic import ValidationError
 
 from edgetrain import keys
-from edgetrain.contracts import Manifest
+from edgetrain.contracts import Manifest, TaskFile
 from edgetrain.device.disk import UNFINISHED, Disk, write_file
-from edgetrain.device.http import checked
+from edgetrain.device.files import Download, download_file
 from edgetrain.device.offers import Offer, wanted_files
-from edgetrain.errors import ApiUnavailable, ReleaseRefused
+from edgetrain.errors import ReleaseRefused
 from edgetrain.prediction.versions import is_detector
-
-READ_BYTES: Final = 1 << 20
+from edgetrain.support.pieces import sha256_of_file
 
 
 class Releases:
@@ -37,49 +34,40 @@ class Releases:
             # Earlier devices, which ran only detectors, did not download the self-test.
             is_earlier = is_detector(manifest) and not (folder / keys.SELF_TEST_FILE).exists()
             entries = [entry for entry in wanted_files(manifest) if not is_earlier or entry.name != keys.SELF_TEST_FILE]
-            intact = all(_digest(folder / entry.name) == entry.sha256 for entry in entries)
+            intact = all(sha256_of_file(folder / entry.name) == entry.sha256 for entry in entries)
         except (OSError, ValidationError, ReleaseRefused):
             return None
         return manifest if intact else None
 
-    def fetch(self, offer: Offer, download: Callable[[str], Iterable[bytes]]) -> None:
+    def fetch(self, offer: Offer, download: Download) -> None:
         """Download a version unless it exists. The manifest, and then the folder's final name, are written last.
 
         Raises:
-            ApiUnavailable: a download failed, or differs from the manifest.
+            ApiUnavailable: a download failed, or differs from the manifest. The next call continues with what has arrived.
             OSError: the disk is full or broken. No part of the version remains.
         """
         if self.manifest(offer.release) is not None:
             return
         target = self.path(offer.release)
         unfinished = target.with_name(target.name + UNFINISHED)
-        self._disk.remove(unfinished)
-        self._disk.remove(target)
+        for path in {target, *self._folder.glob(f"*{UNFINISHED}")} - {unfinished}:
+            self._disk.remove(path)
         try:
-            unfinished.mkdir()
+            unfinished.mkdir(exist_ok=True)
             for entry, url in offer.files:
-                write_file(
-                    self._disk, unfinished / entry.name, checked(download(url), entry.name, entry.size, entry.sha256)
-                )
+                file = TaskFile(url=url, sha256=entry.sha256, size=entry.size)
+                download_file(self._disk, unfinished / entry.name, file, download, entry.name)
             write_file(self._disk, unfinished / keys.MANIFEST_FILE, [offer.manifest_body])
             self._disk.sync_folder(unfinished)
             self._disk.replace(unfinished, target)
-        except (OSError, ApiUnavailable):
+        except OSError:
             self._disk.remove(unfinished)
             raise
         self._disk.sync_folder(self._folder)
 
-    def sweep(self, keep: Iterable[str | None]) -> None:
-        """Remove all releases except these, and incomplete downloads."""
+    def sweep(self, keep: Iterable[str | None], *, keeps_download: bool = False) -> None:
+        """Remove all releases except these, and an incomplete download unless it is kept."""
         kept = set(keep)
         for path in self._folder.iterdir():
-            if path.name not in kept:
+            if path.name not in kept and not (keeps_download and path.name.endswith(UNFINISHED)):
                 self._disk.remove(path)
-
-
-def _digest(path: Path) -> str:
-    digest = hashlib.sha256()
-    with path.open("rb") as file:
-        while piece := file.read(READ_BYTES):
-            digest.update(piece)
-    return digest.hexdigest()

@@ -29,6 +29,7 @@ from edgetrain.device.running import Pauses
 from edgetrain.device.scenes import Scenes
 from edgetrain.device.terms import Terms, check_task, terms_of_options
 from edgetrain.device.training import RETRY_SECONDS, Contribution, Trainer
+from edgetrain.device.transfers import Transfers
 from edgetrain.errors import UsageError
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.runtime.trainers.program import load_program
@@ -69,7 +70,7 @@ def open_device(
         try:
             yield Device(
                 task=task,
-                api=DeviceApi(identity, key, http),
+                api=DeviceApi(identity, key, http, transfers=Transfers(http, say)),
                 models=models,
                 queue=Queue(own / "queue", disk),
                 choice=choice,
@@ -131,7 +132,7 @@ def open_participant(
     terms = terms or terms_of_options(task)
     check_cores(cores)
     examples = _examples(data, terms, cores, say)
-    with _claimed(folder, task, data, api, http) as client:
+    with _claimed(folder, task, data, api, http, say) as client:
         say(_cores_used(terms, cores))
         yield _participant(folder, client, examples, terms, only_when=only_when, cores=cores, tell=tell, say=say)
 
@@ -176,7 +177,7 @@ def open_training(
         else:
             participant.run(None if rounds is None else rounds - done)
 
-    with _claimed(folder, terms.task, data, api, http) as client:
+    with _claimed(folder, terms.task, data, api, http, say) as client:
         say(_cores_used(terms, cores))
         yield train
 
@@ -192,9 +193,11 @@ def _examples(data: Path, terms: Terms, cores: int | None, say: Callable[[str], 
 
 
 @contextmanager
-def _claimed(folder: Path, task: str, data: Path, api: str | None, http: Http) -> Iterator[DeviceApi]:
+def _claimed(
+    folder: Path, task: str, data: Path, api: str | None, http: Http, say: Callable[[str], None]
+) -> Iterator[DeviceApi]:
     """Keep other processes from training the task, and `--keep` out of its data. Yield the device's client of the API."""
-    client = DeviceApi(*_enrolled(folder, task, api), http)
+    client = DeviceApi(*_enrolled(folder, task, api), http, transfers=Transfers(http, say))
     own = folder / "training" / task
     own.mkdir(parents=True, exist_ok=True)
     with alone(own / "lock", f"task {task} is being trained"):

@@ -111,7 +111,10 @@ class Trainer:
         self._api, self._data, self.terms, self._clock, self._sleep = api, data, terms, clock, sleep
         self._cores = cores
         self._folder, self._home = folder / "training" / terms.task, terms.home or folder
-        self._store, self._files = DurableFolder(self._folder), KeptFiles(self._folder / "files", Disk(), api.file)
+        self._store, self._files = (
+            DurableFolder(self._folder),
+            KeptFiles(self._folder / "files", Disk(), api.transfers.download),
+        )
         #: The files of the current ticket, by their SHA-256.
         self._named: dict[str, TaskFile] = {}
         delivery = Delivery(
@@ -348,11 +351,11 @@ class Trainer:
             can_measure=can_measure,
             tally=output.result.tally,
         )
-
-        def uploaded() -> None:
-            done.sent += len(update)
-
-        self._api.send_update(ticket, offer, update, uploaded)
+        before = self._api.transfers.uploaded_bytes
+        try:
+            self._api.send_update(ticket, offer, update)
+        finally:
+            done.sent += self._api.transfers.uploaded_bytes - before
 
     def _retry_until(self, until: float, ask: Callable[[], Result]) -> Result:
         """Return the result of `ask`; retry while the network is down, and one last time at the end."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from aws_lambda_powertools.utilities.typing import LambdaContext
 
 from edgetrain.contracts import SiteStep
-from edgetrain.errors import ApiUnavailable, TransientError
+from edgetrain.errors import ApiUnavailable, TransferUnfinished, TransientError
 from edgetrain.lambda_entry.lambda_runtime import PATIENT, Handler, Telemetry, client, named
 from edgetrain.stores.s3 import S3ObjectStore
 from edgetrain.support.telemetry import Measures
@@ -38,11 +38,13 @@ def serve_courier() -> Handler:
     from edgetrain.device.http import UrllibHttp
     from edgetrain.site.courier import Courier
 
-    courier = Courier(_bucket(), UrllibHttp())
+    courier = Courier(_bucket(), UrllibHttp(), say=Telemetry(Measures()).logger.info)
 
-    def step(event: dict[str, Any], _: float) -> dict[str, Any]:
+    def step(event: dict[str, Any], seconds: float) -> dict[str, Any]:
         try:
-            return courier.serve(SiteStep.model_validate(event)).model_dump()
+            return courier.serve(SiteStep.model_validate(event), time.time() + seconds - 2 * LAST_SECONDS).model_dump()
+        except TransferUnfinished:  # the state machine knows it by its name
+            raise
         except ApiUnavailable as error:
             raise TransientError(str(error)) from error
 

@@ -2,8 +2,10 @@
 
 import hashlib
 from collections.abc import Callable
+from functools import cached_property
 from typing import Final
 
+from edgetrain import limits
 from edgetrain.contracts import (
     AuditedWork,
     Contract,
@@ -21,9 +23,11 @@ from edgetrain.contracts import (
     program_hash,
 )
 from edgetrain.errors import DataInvalid, ObjectNotFound, WorkRefused
+from edgetrain.federated.headers import ByteSource
 from edgetrain.owner import layout
 from edgetrain.owner.rules import noise_of_metrics
 from edgetrain.stores.base import ObjectStore, Record, parse_record
+from edgetrain.support.pieces import Pieces
 
 #: A task's settings that say only whether work is allowed, and not what its result has.
 CHECKED_FOR_EACH_TICKET: Final = {"programs", "strategies", "trainers", "mask_keeper", "min_sites", "rounds_per_day"}
@@ -98,9 +102,9 @@ def sent_update(body: bytes, examples: int, loss: float | None) -> SentUpdate:
     return SentUpdate(sha256=hashlib.sha256(body).hexdigest(), size=len(body), examples=examples, loss=loss)
 
 
-def write_order(store: ObjectStore, attempt: str, order: SiteOrder, weights: bytes) -> None:
-    """Store an order with the weights of its model."""
-    _write(store, layout.order(attempt), order, weights)
+def head_of(record: Contract) -> bytes:
+    """Return the line that is stored before a record's tensors."""
+    return record.model_dump_json().encode() + b"\n"
 
 
 def read_order(store: ObjectStore, attempt: str) -> tuple[SiteOrder, bytes]:
@@ -110,7 +114,7 @@ def read_order(store: ObjectStore, attempt: str) -> tuple[SiteOrder, bytes]:
 
 def write_output(store: ObjectStore, name: str, output: SiteOutput, update: bytes = b"") -> None:
     """Store an output, unless there is one with this name."""
-    _write(store, layout.output(name), output, update)
+    store.put_once(layout.output(name), Pieces([head_of(output), update]))
 
 
 def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | None:
@@ -121,8 +125,48 @@ def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | Non
         return None
 
 
-def _write(store: ObjectStore, key: str, record: Contract, tensors: bytes) -> None:
-    store.put_once(key, b"\n".join([record.model_dump_json().encode(), tensors]))
+def open_order(store: ObjectStore, attempt: str) -> SiteOrder:
+    """Return an order without reading large weights."""
+    return _open(store, layout.order(attempt), SiteOrder)[0]
+
+
+def open_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes | ByteSource] | None:
+    """Return an output, or None. A large update is not read, but opened."""
+    try:
+        return _open(store, layout.output(name), SiteOutput)
+    except ObjectNotFound:
+        return None
+
+
+class _Rest:
+    """An object from byte `start` on. It is looked up when it is first read."""
+
+    def __init__(self, store: ObjectStore, key: str, start: int) -> None:
+        self._store, self._key, self._start = store, key, start
+
+    @cached_property
+    def _source(self) -> ByteSource:
+        stored = self._store.find(self._key)
+        if stored is None:
+            raise ObjectNotFound(f"{self._key} does not exist")
+        return self._store.open(self._key, version_id=stored.version_id, size=stored.size)
+
+    @property
+    def size(self) -> int:
+        return self._source.size - self._start
+
+    def read_into(self, offset: int, buffer: memoryview) -> None:
+        self._source.read_into(self._start + offset, buffer)
+
+
+def _open(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes | ByteSource]:
+    beginning = bytearray()
+    for piece in store.pieces(key):
+        beginning += piece
+        if len(beginning) > limits.TRANSFER_PART_BYTES and (start := beginning.find(b"\n") + 1):
+            return parse_record(bytes(beginning[:start]), key, kind), _Rest(store, key, start)
+    line, _, tensors = bytes(beginning).partition(b"\n")
+    return parse_record(line, key, kind), tensors
 
 
 def _read(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes]:

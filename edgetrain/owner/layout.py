@@ -26,6 +26,7 @@ DECLARATION: Final = f"{IDENTITY}declared.json"
 ORDER_SECRET: Final = f"{keys.STATES_PREFIX}order.secret"
 #: On a server: the attempts that the worker has got, and that the audit log may lack.
 UNSETTLED: Final = f"{INBOX}unsettled/"
+PARTS: Final = f"{INBOX}parts/"
 APPROVALS: Final = f"{CONTROL}programs/"
 PAUSED: Final = f"{CONTROL}paused"
 #: Records and wake-ups are named by this number less their own, so that a listing begins with the newest.
@@ -50,6 +51,11 @@ def copied(day: str, sha256: str) -> str:
 def trainer_files(day: str) -> str:
     """Return the prefix of the files that trainers name, and that were copied on a day. Their SHA-256 follows it."""
     return f"{INBOX}{day}/files/"
+
+
+def parts(sha256: str) -> str:
+    """Return the prefix of what has arrived of a large file."""
+    return f"{PARTS}{sha256}/"
 
 
 def output(name: str) -> str:

@@ -3,11 +3,12 @@
 import math
 import sys
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 import numpy as np
 import numpy.typing as npt
 
+from edgetrain import limits
 from edgetrain.contracts import (
     CUSTOM_STRATEGY,
     ClientSettings,
@@ -255,3 +256,14 @@ def _with_noise(spent: Spent, terms: RoundTerms, cost: float, most: float, delta
 def _check_budget(name: str, most: float, epsilon: float) -> None:
     if epsilon > most:
         raise WorkRefused(f"the round would raise epsilon to {epsilon:.3g}, and {name} is {most:g}", code="budget")
+
+
+def check_sizes(policy: SitePolicy, sizes: Iterable[int]) -> None:
+    """Raise `WorkRefused` if a site in an account cannot receive files of these sizes."""
+    largest = max(sizes, default=0)
+    if policy.account is not None and largest > limits.SITE_FILE_BYTES:
+        raise WorkRefused(
+            f"a file of the task has {largest / 1e9:.1f} GB: a site in an AWS account receives files of at most "
+            f"{limits.SITE_FILE_BYTES / 1e9:g} GB, so the operator has to divide it",
+            code="failed",
+        )

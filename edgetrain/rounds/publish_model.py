@@ -12,6 +12,7 @@ from edgetrain.contracts import (
     EvaluatedRound,
     FileEntry,
     Manifest,
+    ModelPointer,
     PublishedModel,
     PublishModelRequest,
     ReportedRound,
@@ -34,7 +35,7 @@ from edgetrain.prediction.made_up_inputs import self_test_of
 from edgetrain.rounds.best_round import read_kept_round
 from edgetrain.rounds.run_thresholds import base_thresholds
 from edgetrain.rounds.shared import Clock, RoundStores, require_privacy
-from edgetrain.stores.base import find_record, parse_record, read_record, read_verified, write_record
+from edgetrain.stores.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
 from edgetrain.stores.run_history import read_run_record
 
 
@@ -54,7 +55,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     require_privacy(stores, run.input)
     reported = _reported(stores, run, last)
     min_score, doubt_score = _thresholds(stores, run, reported if last.min_score is None else last)
-    files = _files(stores, run, _weights(stores, run, last), min_score)
+    files = _files(stores, run, last, min_score)
     measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
     quality = None if measured is None else measured.quality
     metrics = last.metrics or reported.metrics
@@ -122,9 +123,12 @@ def _weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes
     )
 
 
-def _files(stores: RoundStores, run: RunRecord, weights: bytes, min_score: float | None) -> dict[str, bytes]:
+def _files(
+    stores: RoundStores, run: RunRecord, last: EvaluatedRound, min_score: float | None
+) -> dict[str, bytes | ModelPointer]:
     """Return the files of a version. There is no frozen model if the program has no template.
 
+    Weights that need no change are only named, so that they are never in memory.
     `min_score` replaces the score threshold with which a detector was built.
     """
 
@@ -133,10 +137,16 @@ def _files(stores: RoundStores, run: RunRecord, weights: bytes, min_score: float
 
     described = built(keys.SPEC_FILE)
     spec = parse_record(described, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
-    files = {keys.WEIGHTS_FILE: weights, spec.program_file: built(spec.program_file), keys.SPEC_FILE: described}
+    files: dict[str, bytes | ModelPointer] = {
+        keys.WEIGHTS_FILE: last.closed.next,
+        spec.program_file: built(spec.program_file),
+        keys.SPEC_FILE: described,
+    }
+    if spec.frozen or run.client.further or last.statistics is not None:
+        files[keys.WEIGHTS_FILE] = weights = _weights(stores, run, last)
     if spec.frozen:
-        files[keys.MODEL_FILE] = frozen_with(built(keys.TEMPLATE_FILE), spec, views(files[keys.WEIGHTS_FILE]))
-        if (test := self_test_of(files[keys.MODEL_FILE], spec)) is not None:
+        files[keys.MODEL_FILE] = frozen = frozen_with(built(keys.TEMPLATE_FILE), spec, views(weights))
+        if (test := self_test_of(frozen, spec)) is not None:
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
             files[keys.DETECTOR_FILE] = _with_threshold(built(keys.DETECTOR_FILE), min_score)
@@ -152,8 +162,11 @@ def _with_threshold(detector: bytes, min_score: float | None) -> bytes:
     return (chosen.model_dump_json(indent=2) + "\n").encode()
 
 
-def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes) -> FileEntry:
+def _store(stores: RoundStores, task: str, version: int, name: str, body: bytes | ModelPointer) -> FileEntry:
     key = keys.model_file(task, version, name)
+    if isinstance(body, ModelPointer):
+        size = copy_verified(stores.runs, body.key, body.sha256, stores.models, key).size
+        return FileEntry(name=name, key=key, sha256=body.sha256, size=size)
     if not stores.models.put_once(key, body).created and name == keys.SELF_TEST_FILE:
         body = stores.models.get(key)  # an earlier attempt's processor may have rounded its answer differently
     return FileEntry(name=name, key=key, sha256=hashlib.sha256(body).hexdigest(), size=len(body))

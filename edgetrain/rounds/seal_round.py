@@ -20,6 +20,7 @@ from edgetrain.rounds.participants import participants_of
 from edgetrain.rounds.participants.base import REQUESTS_AT_ONCE, Collected
 from edgetrain.rounds.shared import Clock, RoundStores, require_quorum
 from edgetrain.stores.base import read_record, write_record
+from edgetrain.stores.parts import delete_parts
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.support.at_once import map_at_once
 
@@ -61,6 +62,8 @@ def _seal(stores: RoundStores, run: RunRecord, request: SealRoundRequest, now: f
     # From here on, receipts are late. Functions close last, with the seal in the state table.
     last = [kind.close(stores, cohort, request, own) for kind, own in zip(kinds[::-1], first[::-1], strict=True)]
     found = Collected.join(last[::-1])
+    if run.input.devices or run.input.sites:
+        delete_parts(stores.runs, keys.update_parts(run.run_id, request.round))
     accepted, without_seeds, seeds = with_seeds(stores, run, cohort, found.accepted)
     refused = [*found.refused, *without_seeds]
     stores.measures.add("SealRoundAccepted", len(accepted))

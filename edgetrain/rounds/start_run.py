@@ -34,7 +34,7 @@ from edgetrain.rounds.deleted_inputs import check_not_deleted
 from edgetrain.rounds.mask_seeds import masks_for
 from edgetrain.rounds.position import position
 from edgetrain.rounds.shared import Clock, RoundStores, read_exchanged, require_privacy
-from edgetrain.stores.base import read_verified, write_record
+from edgetrain.stores.base import copy_verified, read_verified, write_record
 from edgetrain.stores.run_context import StoredContext
 from edgetrain.stores.run_history import first_row, read_run_record
 
@@ -158,9 +158,11 @@ def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
             weights = keys.model_file(record.task, base, keys.WEIGHTS_FILE)
         elif seed is not None:
             weights = keys.seeded_weights(record.task, record.program_id, seed)
+        if not record.client.further:
+            copy_verified(stores.models, weights, record.initial_sha256, stores.runs, key)
+            return
         body = stores.models.get(weights)
-        if record.client.further:
-            body = _with_auxiliary(body, read_exchanged(stores, record))
+        body = _with_auxiliary(body, read_exchanged(stores, record))
         if hashlib.sha256(body).hexdigest() != record.initial_sha256:
             raise DataInvalid(
                 f"{weights} has changed: expected initial weights with the SHA-256 {record.initial_sha256}"

@@ -1,8 +1,9 @@
 """The part of a site that speaks to the operator: it asks for work, applies the policy, and sends the results. It cannot read data."""
 
+import math
 import secrets
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
@@ -26,24 +27,27 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.records import REFUSAL_CHARACTERS
 from edgetrain.device.api import DeviceApi
-from edgetrain.device.http import Http, checked
+from edgetrain.device.http import Http
+from edgetrain.device.transfers import Transfers
 from edgetrain.errors import ApiRefused, DeviceRefused, WorkRefused, WorkUnknown
+from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.protocol.features import declining
 from edgetrain.owner import layout, rules
 from edgetrain.owner.handing_over import (
     about_of,
-    find_output,
+    head_of,
     model_order,
+    open_order,
+    open_output,
     order_of,
     parse_spec,
     program_of,
-    read_order,
     under_policy,
-    write_order,
 )
 from edgetrain.owner.ledger import Ledger
 from edgetrain.site import membership, peers
 from edgetrain.site.declaring import Declaring
+from edgetrain.site.downloads import Downloads
 from edgetrain.site.trainer_files import copy_files
 from edgetrain.stores.base import ObjectStore
 
@@ -56,7 +60,15 @@ class Courier:
     It remembers what it has read or written, so that a warm function needs few requests.
     """
 
-    def __init__(self, store: ObjectStore, http: Http, clock: Callable[[], float] = time.time) -> None:
+    def __init__(
+        self,
+        store: ObjectStore,
+        http: Http,
+        clock: Callable[[], float] = time.time,
+        say: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self._transfers = Transfers(http, say, clock)
+        self._downloads = Downloads(store, self._transfers, clock)
         self._store, self._http, self._clock, self._ledger = store, http, clock, Ledger(store, clock)
         self._declaring = Declaring(store, self._ledger.spent)
         self._apis: dict[tuple[str | None, str | None], DeviceApi] = {}
@@ -64,9 +76,9 @@ class Courier:
         #: The keys of the last program's files, and its description.
         self._program: tuple[tuple[str, str], TaskSpec] | None = None
 
-    def serve(self, request: SiteStep) -> Asked:
-        """Do one step of the courier's function."""
-        policy = request.policy
+    def serve(self, request: SiteStep, until: float = math.inf) -> Asked:
+        """Do one step of the courier's function. A transfer that is not done at the time `until` raises `TransferUnfinished`."""
+        policy, self._transfers.until = request.policy, until
         if request.step == "ask":
             return self.ask(policy, request.run_id)
         if request.step == "key":
@@ -75,6 +87,8 @@ class Courier:
             return Asked(key=peers.renew_key(self._store, policy))
         if request.step == "send":
             self.send(policy, request.attempt or "")
+        elif request.step == "fail":
+            self.give_up(policy, request.run_id, request.attempt)
         elif request.step == "join":
             membership.join(self._store, self._http, policy, request.code or "", request.wake)
             self._apis = {}
@@ -104,7 +118,10 @@ class Courier:
             spec = self._copy(training.spec) if training is not None and refusal.code == "program" else None
             self._refuse(policy, ticket.ticket, about_of(attempt, ticket.terms, training, spec), refusal)
             return Asked()
-        write_order(self._store, attempt, order, b"" if training is None else self._download(training.weights))
+        if training is None or (order.is_done and ticket.terms.alone is None):
+            self._store.put_once(layout.order(attempt), head_of(order))
+        else:
+            self._downloads.store(layout.order(attempt), training.weights, head_of(order))
         self._last = attempt, order
         seconds = int(min(ticket.seconds, limits.MAX_DEVICE_WAIT_SECONDS)) + limits.SITE_JOB_SLACK_SECONDS
         return Asked(attempt=attempt, compares=ticket.terms.alone is not None, seconds=seconds)
@@ -112,15 +129,13 @@ class Courier:
     def send(self, policy: SitePolicy, attempt: str) -> None:
         """Record an attempt's result in the audit log, and then send it. Without a result, the work has failed."""
         order = (
-            self._last[1]
-            if self._last is not None and self._last[0] == attempt
-            else read_order(self._store, attempt)[0]
+            self._last[1] if self._last is not None and self._last[0] == attempt else open_order(self._store, attempt)
         )
         ticket, model = order.ticket, order.model
         about = about_of(attempt, order.terms, model, None if model is None else model.spec)
-        if (found := find_output(self._store, order.result)) is not None:
+        if (found := open_output(self._store, order.result)) is not None:
             self._charge_failure(policy, order, about)
-        found = found or find_output(self._store, attempt)
+        found = found or open_output(self._store, attempt)
         try:
             # The owner's changes hide how the work has ended, and leave its masks unused.
             if found is None or found[0].result.refusal is not None or order.peers is not None:
@@ -146,12 +161,22 @@ class Courier:
             output, update = self._withheld(policy, attempt, order, record, found and found[0]) or told, b""
         self._answer(policy, ticket, about, output, update)
 
+    def give_up(self, policy: SitePolicy, run_id: str | None, attempt: str | None = None) -> None:
+        """Tell the round that the site's work has failed, after `ask` for this run or `send` for this attempt has failed for good."""
+        if attempt is not None:
+            run_id = open_order(self._store, attempt).terms.run_id
+            self.settle(policy, attempt)
+        if (ticket := self._call(policy, lambda api: api.site_work(run_id))) is not None:
+            about = about_of(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
+            reason = "the work could not be received or sent: the state machine SiteWork, or a server's output, has the error"
+            self._refuse(policy, ticket.ticket, about, WorkRefused(reason, code="failed"))
+
     def settle(self, policy: SitePolicy, attempt: str) -> None:
         """Record and charge an attempt whose process has ended before `send`, unless the log has it. The operator gets no answer."""
-        order = read_order(self._store, attempt)[0]
-        found = find_output(self._store, order.result)
+        order = open_order(self._store, attempt)
+        found = open_output(self._store, order.result)
         if not self._ledger.has_charged(attempt) and not (found and self._ledger.has_charged(order.result)):
-            found = found or find_output(self._store, attempt)
+            found = found or open_output(self._store, attempt)
             about = about_of(attempt, order.terms, order.model, None if order.model is None else order.model.spec)
             reason = "the process has ended during this work"
             record = AuditRecord(event="interrupted", policy=policy.sha256, about=about, reason=reason)
@@ -159,7 +184,7 @@ class Courier:
 
     def _charge_failure(self, policy: SitePolicy, order: SiteOrder, about: AuditedWork) -> None:
         """Charge an attempt with noise that has failed, although another has stored a result. Else the luckiest noise would be free."""
-        if rules.draws_noise(policy, order) and (failure := find_output(self._store, about.attempt)) is not None:
+        if rules.draws_noise(policy, order) and (failure := open_output(self._store, about.attempt)) is not None:
             reason = "this attempt has failed, and another one for the same work has a result"
             record = AuditRecord(event="refused", policy=policy.sha256, about=about, reason=reason)
             self._withheld(policy, about.attempt, order, record, failure[0])
@@ -191,8 +216,9 @@ class Courier:
         rules.check_work(policy, terms, training, program, set(self._store.keys(layout.CONTROL)))
         model = None
         if training is not None:
+            rules.check_sizes(policy, [file.size for file in (training.program, training.weights, *training.files)])
             model = model_order(
-                training, lambda file: self._copy(file, is_large=file == training.program), ticket.first
+                training, lambda file: self._copy(file, is_large=file in (training.program, ticket.first)), ticket.first
             )
         order = peers.with_seeds(
             self._store, policy, order_of(ticket.ticket, policy.name or "", terms, model, deadline)
@@ -203,7 +229,7 @@ class Courier:
         order = order.model_copy(update={"is_done": self._ledger.admit(policy, order, spec, self._store)})
         if training is None or spec is None or order.model is None:
             return order
-        files = copy_files(self._store, spec, training.files, self._pieces, self._ledger.log.today())
+        files = copy_files(self._store, spec, training.files, self._downloads.store, self._ledger.log.today())
         return order.model_copy(update={"model": order.model.model_copy(update={"files": files})})
 
     def _spec_of(self, model: ModelOrder | None) -> TaskSpec | None:
@@ -218,21 +244,17 @@ class Courier:
         key = layout.copied(self._ledger.log.today(), file.sha256)
         is_known = self._program is not None and key in self._program[0]
         if not is_known and not (is_large and self._store.find(key) is not None):
-            self._store.put_once(key, self._download(file))
+            self._downloads.store(key, file)
         return StoredFile(key=key, sha256=file.sha256, size=file.size)
-
-    def _download(self, file: TaskFile) -> bytes:
-        return b"".join(self._pieces(file))
-
-    def _pieces(self, file: TaskFile) -> Iterator[bytes]:
-        return checked(self._http.pieces(file.url), "a file of the task", file.size, file.sha256)
 
     def _refuse(self, policy: SitePolicy, ticket: str, about: AuditedWork, refusal: WorkRefused) -> None:
         output = SiteOutput(result=SiteResult(refusal=refusal.code))
         self._ledger.refuse(policy, about, str(refusal), output)
         self._answer(policy, ticket, about, output, b"")
 
-    def _answer(self, policy: SitePolicy, ticket: str, about: AuditedWork, output: SiteOutput, update: bytes) -> None:
+    def _answer(
+        self, policy: SitePolicy, ticket: str, about: AuditedWork, output: SiteOutput, update: bytes | ByteSource
+    ) -> None:
         """Send an output that is in the audit log, and record it if the API refuses."""
         sent, offer = output.update, None
         if sent is not None:
@@ -266,5 +288,6 @@ class Courier:
             with suppress(DeviceRefused):
                 return call(api)
         api = membership.api_of(self._store, self._http, policy, self._clock)
+        api.transfers = self._transfers
         self._apis = {(policy.name, policy.api): api}
         return call(api)

@@ -12,6 +12,7 @@ from edgetrain.owner import layout
 from edgetrain.site.courier import Courier
 from edgetrain.site.worker import Worker
 from edgetrain.stores.base import ObjectStore
+from edgetrain.stores.parts import delete_parts
 
 #: Work in progress is kept as long as in a site's bucket.
 KEPT_SECONDS: Final = limits.SITE_WORK_DAYS * 86_400
@@ -30,7 +31,12 @@ def work_once(store: ObjectStore, courier: Courier, worker: Worker, policy: Site
         if "/." not in left.key:  # in a folder, an object has such a name until it is complete
             courier.settle(policy, left.key.removeprefix(layout.UNSETTLED))
         store.delete([left])
-    asked = courier.ask(policy, None)
+    try:
+        asked = courier.ask(policy, None)
+    except (OSError, MemoryError):  # such as a full disk, which ends the process
+        delete_parts(store, layout.PARTS)
+        courier.give_up(policy, None)
+        raise
     if asked.attempt is None:
         return False
     store.put_once(layout.UNSETTLED + asked.attempt, b"")

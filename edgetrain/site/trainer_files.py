@@ -1,6 +1,6 @@
 """A site's copies of the files that trainers name. The courier stores them in the inbox, which the part that trains can read."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from datetime import date, timedelta
 from pathlib import Path
 
@@ -9,7 +9,7 @@ from edgetrain.contracts import ModelOrder, StoredFile, TaskFile, TaskSpec
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import WorkRefused
 from edgetrain.owner import layout
-from edgetrain.stores.base import ObjectStore, put_pieces
+from edgetrain.stores.base import ObjectStore
 from edgetrain.support.delivery import Delivery, undelivered
 
 
@@ -17,7 +17,7 @@ def copy_files(
     store: ObjectStore,
     spec: TaskSpec,
     offered: Sequence[TaskFile],
-    download: Callable[[TaskFile], Iterable[bytes]],
+    download: Callable[[str, TaskFile], None],
     today: str,
 ) -> tuple[StoredFile, ...]:
     """Return the copies of a ticket's files. One from an earlier day is reused unless it might expire during the work.
@@ -35,7 +35,7 @@ def copy_files(
         key = known.get(file.sha256)
         if key is None or not _keep_if_intact(store, key, file):
             key = layout.trainer_files(today) + file.sha256
-            put_pieces(store, key, download(file))
+            download(key, file)
         copies.append(StoredFile(key=key, sha256=file.sha256, size=file.size))
     return tuple(copies)
 

@@ -217,15 +217,34 @@ def write_record(store: ObjectStore, key: str, record: Record) -> Record:
     return record if written.created else read_record(store, key, type(record))
 
 
-def put_pieces(store: ObjectStore, key: str, pieces: Iterable[bytes]) -> None:
+def put_pieces(store: ObjectStore, key: str, pieces: Iterable[bytes]) -> StoredObject:
     """Store a write-once object that may not fit in memory. If `pieces` raises, nothing is stored."""
     writer = store.writer(key)
     try:
         for piece in pieces:
             writer.write(piece)
-        writer.finish()
+        return writer.finish().stored
     finally:
         writer.abort()
+
+
+def copy_verified(source: ObjectStore, key: str, sha256: str, target: ObjectStore, new_key: str) -> StoredObject:
+    """Copy an object that may not fit in memory to a write-once key.
+
+    Raises:
+        ObjectNotFound: there is none.
+        DataInvalid: it has another SHA-256, and nothing is stored.
+    """
+
+    def pieces() -> Iterator[bytes]:
+        digest = hashlib.sha256()
+        for piece in source.pieces(key):
+            digest.update(piece)
+            yield piece
+        if digest.hexdigest() != sha256:
+            raise DataInvalid(f"{key} has changed: the stored content does not match the recorded SHA-256 {sha256}")
+
+    return put_pieces(target, new_key, pieces())
 
 
 def sha256_of(source: ByteSource) -> str:

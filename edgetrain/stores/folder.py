@@ -121,6 +121,12 @@ class FolderStore:
 class DurableFolder(FolderStore):
     """A folder whose write-once objects survive a power failure, and in which a full disk leaves no unfinished file."""
 
+    def writer(self, key: str) -> "FileWriter":
+        """See `ObjectStore`."""
+        writer = super().writer(key)
+        writer.is_durable = True
+        return writer
+
     def put_once(self, key: str, body: Body, *, content_type: str = "") -> Written:
         """See `ObjectStore`."""
         writer = self.writer(key)
@@ -191,6 +197,9 @@ class FileSource:
 class FileWriter:
     """`ObjectWriter` for a file, which gets its name once it is complete."""
 
+    #: Whether `finish` waits for the disk.
+    is_durable = False
+
     def __init__(self, fresh: io.FileIO, path: str, key: str, know: Callable[[str, str], None]) -> None:
         """`fresh` is overwritten from its beginning, and gets the name `path`. `know` receives the key and the stored file's SHA-256."""
         self._path, self._key, self._know = path, key, know
@@ -218,6 +227,8 @@ class FileWriter:
 
     def finish(self) -> Written:
         """See `ObjectWriter`."""
+        if self.is_durable:
+            self.sync()
         written = self.store()
         if written.stored.sha256 != self._digest.hexdigest():
             raise DataInvalid(f"{self._path} has different content")

@@ -3,6 +3,7 @@
 import base64
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from io import BytesIO
 from typing import TYPE_CHECKING, Any, Final, cast
@@ -14,7 +15,7 @@ from edgetrain.errors import DataInvalid, ObjectNotFound, TransientError
 from edgetrain.federated.headers import ByteSource
 from edgetrain.stores.base import ListedObject, StoredObject, StoredVersion, Written
 from edgetrain.stores.failures import code_of, is_precondition, translated
-from edgetrain.support.pieces import COPIED_BYTES, Body, Pieces, PiecesFile, digest_of
+from edgetrain.support.pieces import COPIED_BYTES, Body, Parted, PiecesFile, digest_of
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
@@ -51,9 +52,8 @@ class RangedObject:
             return
         what, span = f"s3://{self.bucket}/{self.key}", f"{offset}-{offset + want - 1}"
         with translated(what):
-            reply = self.client.get_object(
-                Bucket=self.bucket, Key=self.key, VersionId=self.version_id, Range=f"bytes={span}"
-            )
+            version = _version(None if self.version_id == NO_VERSION else self.version_id)
+            reply = self.client.get_object(Bucket=self.bucket, Key=self.key, Range=f"bytes={span}", **version)
             got = 0
             body: Any = reply["Body"]
             with body:
@@ -86,8 +86,11 @@ class S3ObjectStore:
 
     def pieces(self, key: str) -> Iterator[bytes]:
         """Yield the object's content. Raises `ObjectNotFound` if there is none."""
-        with translated(f"s3://{self.bucket}/{key}"):
-            yield from self.client.get_object(Bucket=self.bucket, Key=key)["Body"].iter_chunks(COPIED_BYTES)
+        with (
+            translated(f"s3://{self.bucket}/{key}"),
+            closing(self.client.get_object(Bucket=self.bucket, Key=key)["Body"]) as body,
+        ):
+            yield from body.iter_chunks(COPIED_BYTES)
 
     def find(self, key: str, *, version_id: str | None = None) -> StoredObject | None:
         """Return the object under `key`, or None."""
@@ -114,11 +117,15 @@ class S3ObjectStore:
         """Store an object unless the key has one; S3 checks the SHA-256 that is sent with it."""
         return self.put_hashed_once(key, body, digest_of(body), content_type=content_type)
 
-    def put_hashed_once(self, key: str, body: Body, sha256: bytes, *, content_type: str = BINARY) -> Written:
-        """Do the same as `put_once` for a body whose SHA-256 is known."""
+    def put_hashed_once(self, key: str, body: bytes | Parted, sha256: bytes, *, content_type: str = BINARY) -> Written:
+        """Do the same as `put_once` for a body whose SHA-256 is known. Raises `DataInvalid` if it has another one."""
         try:
             return Written(self._put(key, body, sha256, content_type, IfNoneMatch="*"), created=True)
         except ClientError as error:
+            if code_of(error) == "BadDigest":
+                raise DataInvalid(
+                    f"s3://{self.bucket}/{key} was not stored: expected the SHA-256 {sha256.hex()}"
+                ) from error
             if not is_precondition(error):
                 raise
         return Written(self._standing(key), created=False)
@@ -171,27 +178,27 @@ class S3ObjectStore:
             "get_object", Params={"Bucket": self.bucket, "Key": key}, ExpiresIn=seconds
         )
 
-    def presigned_put(self, key: str, *, size: int, sha256: str, seconds: int) -> tuple[str, dict[str, str]]:
+    def presigned_put(self, key: str, *, size: int, sha256: str | None, seconds: int) -> tuple[str, dict[str, str]]:
         """Return a URL that accepts an object of this size and SHA-256 under `key`, unless there is one, and the headers for the upload.
 
-        The signature covers all of these, including the length, so S3 refuses other bytes.
+        The signature covers all of these, including the length, so S3 refuses other bytes. Without `sha256` any content is accepted.
         """
-        headers = {"If-None-Match": "*", "x-amz-checksum-sha256": base64.b64encode(bytes.fromhex(sha256)).decode()}
-        params = {
-            "Bucket": self.bucket,
-            "Key": key,
-            "ContentLength": size,
-            "ChecksumSHA256": headers["x-amz-checksum-sha256"],
-            "IfNoneMatch": headers["If-None-Match"],
-        }
+        headers, params = (
+            {"If-None-Match": "*"},
+            {"Bucket": self.bucket, "Key": key, "ContentLength": size, "IfNoneMatch": "*"},
+        )
+        if sha256 is not None:
+            params["ChecksumSHA256"] = headers["x-amz-checksum-sha256"] = base64.b64encode(
+                bytes.fromhex(sha256)
+            ).decode()
         return self.client.generate_presigned_url("put_object", Params=params, ExpiresIn=seconds), headers
 
-    def _put(self, key: str, body: Body, sha256: bytes, content_type: str, **condition: Any) -> StoredObject:
+    def _put(self, key: str, body: bytes | Parted, sha256: bytes, content_type: str, **condition: Any) -> StoredObject:
         with translated(f"s3://{self.bucket}/{key}"):
             reply = self.client.put_object(
                 Bucket=self.bucket,
                 Key=key,
-                Body=cast("Any", PiecesFile(body)) if isinstance(body, Pieces) else body,
+                Body=body if isinstance(body, bytes | bytearray) else cast("Any", PiecesFile(body)),
                 ContentType=content_type,
                 ChecksumSHA256=base64.b64encode(sha256).decode(),
                 **condition,

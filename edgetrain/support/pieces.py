@@ -6,12 +6,20 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
 from edgetrain import limits
 
 #: Bytes that are in memory at once while a file is copied.
 COPIED_BYTES: Final = limits.MIB
+
+
+class Parted(Protocol):
+    """Bytes that are read part by part."""
+
+    def __len__(self) -> int: ...
+
+    def part(self, offset: int, size: int) -> bytes: ...
 
 
 class Pieces:
@@ -85,7 +93,7 @@ def verified(pieces: Iterable[bytes], size: int, sha256: str, error: Exception) 
 class PiecesFile(io.RawIOBase):
     """Pieces as a file for reading. It is seekable, so that a request can be retried."""
 
-    def __init__(self, pieces: Pieces) -> None:
+    def __init__(self, pieces: Parted) -> None:
         self._pieces, self._position = pieces, 0
 
     def readable(self) -> bool:

@@ -11,7 +11,6 @@ from aws_cdk import ArnFormat, Duration, Stack
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_kms as kms
 
-from edgetrain import limits
 from edgetrain.api.http import CHANGES_TABLE
 from edgetrain.api.routes import routes_by_function
 from edgetrain.api.routes.base import DATA, MACHINE, MODELS, RECORDS_CHANGES, RUNS, STATE_TABLE, Function
@@ -82,7 +81,7 @@ class RouteFunctions:
             storage=self.storage,
             environment={variable: value for variable in spec.variables if (value := values[variable]) is not None},
             memory_mb=spec.memory_mb,
-            timeout=Duration.seconds(limits.API_FUNCTION_SECONDS),
+            timeout=Duration.seconds(spec.seconds),
             lambdas=self.lambdas,
         )
         if spec.wakes_sites:

@@ -34,7 +34,7 @@ def add_site_answer(rounds: Rounds, sites: SiteStore, devices: DeviceStore, requ
     if answer.offer is not None:
         opened = _round_of(job, rounds.now())
         try:
-            reply = _count(rounds, opened, site, answer.offer, body)
+            reply = _count(rounds, opened, site, answer.offer, request, body)
         except RequestRefused:
             _end(rounds, sites, job, answer)
             raise
@@ -68,9 +68,11 @@ def _round_of(job: SiteJob, now: float) -> OpenRound:
     return job.training
 
 
-def _count(rounds: Rounds, opened: OpenRound, site: str, offer: UpdateOffer, body: bytes | None) -> UpdateReply:
+def _count(
+    rounds: Rounds, opened: OpenRound, site: str, offer: UpdateOffer, request: Request, body: bytes | None
+) -> UpdateReply:
     """Store the receipt of an update. Each site has its own place in a round, so no counter is needed."""
-    stored = stored_update(rounds, opened, site, offer, body)
+    stored = stored_update(rounds, opened, site, offer, request, body)
     if isinstance(stored, Upload):
         return UpdateReply(counted=False, upload=stored)
     row = TicketRow(client=site, kind="site", given_at=opened.opened_at)

@@ -17,6 +17,7 @@ from edgetrain.api.routes.base import (
     MODELS,
     OF_TASK,
     PACES,
+    PART_BYTES,
     RUNS,
     SPENDS,
     STATE_TABLE,
@@ -26,6 +27,7 @@ from edgetrain.api.routes.base import (
     Function,
     Records,
     Reply,
+    receives_updates,
     with_etag,
 )
 from edgetrain.support import key_patterns as patterns
@@ -183,12 +185,14 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         scopes=(),
         for_devices=True,
         body=contracts.SiteAnswer,
+        headers=PART_BYTES,
         records=CLIENTS_WORK,
         function=Function(
+            seconds=limits.LAMBDA_TIMEOUT_SECONDS,
             variables=(MODELS, RUNS, STATE_TABLE),
             access=Access(
                 models=Objects(reads=(patterns.PROGRAMS,)),
-                runs=Objects(reads=(patterns.UPDATES,), reads_versions=(patterns.UPDATES,), writes=(patterns.UPDATES,)),
+                runs=receives_updates(),
                 state_table=(
                     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.TICKETS,)),
                     Rows(actions=("GetItem", "BatchGetItem", "PutItem"), partitions=(patterns.SITE_WORK,)),

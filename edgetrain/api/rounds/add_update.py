@@ -32,7 +32,7 @@ def add_update(rounds: Rounds, devices: DeviceStore, request: Request) -> Respon
     if held.row.refusal is not None:
         raise refused(held.row.refusal)
     opened = held.open_round(rounds.now()).round
-    stored = stored_update(rounds, opened, held.row.client, offer)
+    stored = stored_update(rounds, opened, held.row.client, offer, request)
     if offer.tally is not None:
         store_tally(rounds, opened, held.row.client, offer.tally)
     if isinstance(stored, Upload):

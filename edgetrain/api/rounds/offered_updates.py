@@ -1,10 +1,10 @@
 """Find and check an update that a device, a browser or a site offers."""
 
-from datetime import UTC, datetime
-
-from edgetrain import keys, limits
+from edgetrain import keys
+from edgetrain.api.http import Request
 from edgetrain.api.refusals import code_of_update
 from edgetrain.api.rounds.contributions import Rounds
+from edgetrain.api.rounds.uploads import continue_upload
 from edgetrain.contracts import OpenRound, Receipt, Refusal, Tally, TicketRow, UpdateOffer, Upload
 from edgetrain.errors import RequestRefused, UpdateOutOfBounds, UpdateRefused
 from edgetrain.federated.headers import MemorySource
@@ -14,7 +14,7 @@ from edgetrain.stores.base import StoredObject
 
 
 def stored_update(
-    rounds: Rounds, opened: OpenRound, client: str, offer: UpdateOffer, body: bytes | None = None
+    rounds: Rounds, opened: OpenRound, client: str, offer: UpdateOffer, request: Request, body: bytes | None = None
 ) -> StoredObject | Upload:
     """Return the offered update, which is this `body` or was uploaded; or else the URL for it.
 
@@ -23,10 +23,9 @@ def stored_update(
     """
     _check_offer(opened, offer)
     key = keys.update(opened.run_id, opened.round, client)
-    stored = rounds.runs.find(key) if body is None else rounds.runs.put_once(key, body).stored
-    if stored is None:
-        return _upload(rounds, opened, key, offer)
-    if (stored.sha256, stored.size) != (offer.sha256, offer.size):
+    found = rounds.runs.find(key) if body is None else rounds.runs.put_once(key, body).stored
+    stored = found or continue_upload(rounds, opened, client, offer, request)
+    if isinstance(stored, StoredObject) and (stored.sha256, stored.size) != (offer.sha256, offer.size):
         raise used()
     return stored
 
@@ -107,12 +106,3 @@ def _check_offer(opened: OpenRound, offer: UpdateOffer) -> None:
             f"num_examples is {offer.num_examples}: expected 1 to {opened.max_examples}, the run's max_device_examples",
             code=code_of_update(UpdateOutOfBounds.__name__),
         )
-
-
-def _upload(rounds: Rounds, opened: OpenRound, key: str, offer: UpdateOffer) -> Upload:
-    """Return an upload URL. It is valid until the round's deadline, but not longer than other presigned URLs."""
-    now = rounds.now()
-    seconds = max(1, int(min(limits.DOWNLOAD_SECONDS, opened.deadline - now)))
-    url, headers = rounds.runs.presigned_put(key, size=offer.size, sha256=offer.sha256, seconds=seconds)
-    until = datetime.fromtimestamp(now + seconds, UTC).isoformat(timespec="seconds")
-    return Upload(url=url, headers=headers, expires_at=until)

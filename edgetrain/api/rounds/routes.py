@@ -10,6 +10,7 @@ from edgetrain.api.routes.base import (
     MODELS,
     OF_TASK,
     PACES,
+    PART_BYTES,
     RUNS,
     SPENDS,
     STATE_TABLE,
@@ -18,12 +19,12 @@ from edgetrain.api.routes.base import (
     ApiRoute,
     Function,
     Reply,
+    receives_updates,
 )
 from edgetrain.support import key_patterns as patterns
 from edgetrain.support.grants import Access, Objects, Rows
 
 TICKET: Final = ("ticket_unknown", "ticket_of_another", "update_late", *STORED)
-SENT: Final = (patterns.UPDATES, patterns.TALLIES)
 
 
 ROUTES: Final[dict[str, ApiRoute]] = {
@@ -112,13 +113,15 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "response, after the upload, has `counted`. It is safe to repeat a request after a lost response.",
         CONTRIBUTORS,
         body=contracts.UpdateOffer,
+        headers=PART_BYTES,
         records=CLIENTS_WORK,
         function=Function(
             name="AddUpdate",
+            seconds=limits.LAMBDA_TIMEOUT_SECONDS,
             variables=(MODELS, RUNS, STATE_TABLE),
             access=Access(
                 models=Objects(reads=(patterns.PROGRAMS,)),
-                runs=Objects(reads=SENT, reads_versions=(patterns.UPDATES,), writes=SENT),
+                runs=receives_updates(patterns.TALLIES),
                 state_table=(
                     Rows(actions=("GetItem", "UpdateItem"), partitions=(patterns.OPEN_ROUNDS,)),
                     Rows(actions=("GetItem", "PutItem"), partitions=(patterns.TICKETS,)),

@@ -7,7 +7,8 @@ from typing import Any, Final, Literal
 from edgetrain import keys, limits
 from edgetrain.api.refusals import UPDATES, code_of_update
 from edgetrain.contracts import Contract
-from edgetrain.support.grants import Access, ExecutionAction, Rows
+from edgetrain.support import key_patterns
+from edgetrain.support.grants import Access, ExecutionAction, Objects, Rows
 from edgetrain.support.layer_names import Extra
 
 #: One whole vCPU: an image is decoded, scaled and encoded again while the caller waits.
@@ -26,6 +27,18 @@ CHOOSES_CODES: Final = Rows(actions=("GetItem", "PutItem"), partitions=(keys.DYN
 RECORDS_CHANGES: Final = Rows(actions=("PutItem",), partitions=(keys.DYNAMO_CHANGES,))
 #: Functions that clients poll count them: `edgetrain.api.rounds.pacing`.
 PACES: Final = Rows(actions=("PutItem", "Query"), partitions=(keys.DYNAMO_POLLERS,))
+PART_BYTES: Final = {
+    "X-Part-Bytes": f"Upload a larger update in parts of this size, from {limits.MIN_PART_BYTES} to {limits.TRANSFER_PART_BYTES}"
+}
+
+
+def receives_updates(*also: str) -> Objects:
+    """Return the grants in RunsBucket of a function that receives updates, whole or in parts, and `also` these objects."""
+    parts = (key_patterns.UPDATE_PARTS,)
+    sent = (key_patterns.UPDATES, *parts, *also)
+    return Objects(
+        reads=sent, reads_versions=(key_patterns.UPDATES,), writes=sent, lists_versions=parts, deletes_versions=parts
+    )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,6 +54,8 @@ class Function:
     rate: int = limits.API_RATE
     burst: int = limits.API_BURST
     memory_mb: int = SMALL_MB
+    #: If this is longer than API Gateway waits, the caller has to ask again for the result.
+    seconds: int = limits.API_FUNCTION_SECONDS
     endpoints: Literal["invokes"] | None = None
     #: Its actions on the executions of a state `machine`.
     executions: tuple[ExecutionAction, ...] = ()

@@ -31,9 +31,9 @@ from edgetrain.errors import SiteInvalid
 from edgetrain.site.policy_file import policy_of, read_policy
 from edgetrain.support.grants import Objects
 
-#: The courier holds a model and an update.
+#: The courier holds only some parts of a file. Its memory gives it the processor time to move them.
 COURIER_MB: Final = 1024
-COURIER_SECONDS, WAKE_SECONDS = 300, 60
+COURIER_SECONDS, WAKE_SECONDS = limits.LAMBDA_TIMEOUT_SECONDS, 60
 
 
 class Site(Construct):

@@ -29,14 +29,15 @@ IDENTITY, CONTROL, INBOX, OUTBOX, AUDIT, NOTES, WAKES = (
         layout.WAKES,
     )
 )
+PARTS: Final = f"{layout.PARTS}*"
 WAKE: Final = Objects(reads=(WAKES,), writes=(WAKES,))
 COURIER: Final = Objects(
     reads=(IDENTITY, INBOX, OUTBOX, AUDIT),
     writes=(IDENTITY, INBOX, AUDIT),
-    writes_parts=(layout.trainer_files("*") + "*",),
+    writes_parts=(INBOX,),
     lists=(CONTROL,),
-    lists_versions=(IDENTITY,),
-    deletes_versions=(IDENTITY,),
+    lists_versions=(IDENTITY, PARTS),
+    deletes_versions=(IDENTITY, PARTS),
 )
 STATES: Final = f"{keys.STATES_PREFIX}*"
 TRAIN: Final = Objects(

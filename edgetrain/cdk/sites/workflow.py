@@ -14,7 +14,7 @@ from edgetrain.cdk.delivered_logs import delivered_logs
 from edgetrain.cdk.invocation import invoke
 from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.nag import acknowledge_resources
-from edgetrain.cdk.retries import TRIES_OF_WAITING_FOR_INSTANCES
+from edgetrain.cdk.retries import TRIES_OF_TRANSFERS, TRIES_OF_WAITING_FOR_INSTANCES
 from edgetrain.cdk.sites.job import JOB_PREFIX, SiteTrainingJob
 from edgetrain.cdk.training_job import acknowledge_jobs, job_grants, job_state, wait_for_instance
 from edgetrain.contracts import SitePolicy
@@ -67,12 +67,9 @@ class SiteWorkflow(Construct):
         )
 
     def _definition(self) -> sfn.IChainable:
-        ask = invoke(
-            self, "Ask", self._courier, {"run_id": "$.run_id"}, constants={"step": "ask", "policy": self._policy}
-        )
-        send = invoke(
-            self, "Send", self._courier, ATTEMPT, keeps_reply=False, constants={"step": "send", "policy": self._policy}
-        )
+        failed = sfn.Fail(self, "Failed", error_path="$.failure.Error", cause_path="$.failure.Cause")
+        ask = self._transferring("Ask", {"run_id": "$.run_id"}, failed, keeps_reply=True)
+        send = self._transferring("Send", ATTEMPT, failed, keeps_reply=False)
         training, compare = self._working(send)
         for state in training:
             # Send finds no result, and says that the work has failed. The error's text does not reach it.
@@ -86,6 +83,18 @@ class SiteWorkflow(Construct):
         # Only the owner can start an execution with an attempt: SiteWake passes on only a run's id.
         is_trial = sfn.Choice(self, "Trial?").when(sfn.Condition.is_present("$.attempt"), self._reading().next(done))
         return is_trial.otherwise(ask.next(has_work.otherwise(done)))
+
+    def _transferring(
+        self, state: str, request: dict[str, str], failed: sfn.Fail, *, keeps_reply: bool
+    ) -> tasks.LambdaInvoke:
+        """Return a step of the courier. If it fails for good, the courier tells the round, so that it does not wait."""
+        step, giving_up = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
+        task = invoke(
+            self, state, self._courier, request, tries=TRIES_OF_TRANSFERS, keeps_reply=keeps_reply, constants=step
+        )
+        tell = invoke(self, f"GiveUp{state}", self._courier, request, keeps_reply=False, constants=giving_up)
+        task.add_catch(tell.next(failed), errors=[sfn.Errors.ALL], result_path="$.failure")
+        return task
 
     def _reading(self) -> Working:
         """Return the state in which the role that trains only opens the data."""

@@ -166,7 +166,7 @@ class AuditRecord(Contract):
 class SiteStep(Contract):
     """The request of a site's functions. Its state machine has the policy, so that no message can change it."""
 
-    step: Literal["ask", "work", "send", "compare", "read", "join", "leave", "key", "renew"]
+    step: Literal["ask", "work", "send", "fail", "compare", "read", "join", "leave", "key", "renew"]
     policy: SitePolicy
     run_id: Identifier | None = None
     attempt: Identifier | None = None

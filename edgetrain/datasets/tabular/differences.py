@@ -1,6 +1,6 @@
 """Report signs that clients write the same thing differently: in other words, in other units, or with a typo."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
@@ -19,8 +19,6 @@ from edgetrain.text.option_words import option
 FEWEST: Final = 10
 #: The ratio of two medians that counts as tenfold: those of samples in centimetres and millimetres differ by about 10.
 TENFOLD: Final = 8
-#: A column that has one value in more than this share of a client's rows is like a flag.
-USUAL_SHARE: Final = 0.5
 #: Columns that are reported, each in a sentence.
 MOST_REPORTED: Final = 10
 
@@ -40,8 +38,13 @@ def unshared_values(column: str, values: Mapping[str, Collection[str]], owners: 
         linked = [group for group in groups if not group[1].isdisjoint(own)]
         groups = [group for group in groups if group[1].isdisjoint(own)]
         if own:
-            members = [*(member for names, _ in linked for member in names), owner]
-            groups.append((members, set(own).union(*(words for _, words in linked))))
+            names, words = linked[0] if linked else ([], set[str]())
+            for other_names, other_words in linked[1:]:
+                names += other_names
+                words |= other_words
+            names.append(owner)
+            words.update(own)
+            groups.append((names, words))
     return _unshared(column, [(names, listed(sorted(words))) for names, words in groups], owners)
 
 
@@ -58,16 +61,22 @@ class _Numbers:
 
     ranges: list[tuple[float, float, str]] = field(default_factory=list)
     quartiles: dict[str, tuple[float, ...]] = field(default_factory=dict)
-    #: The clients at which no single value is the usual one. Elsewhere the column may be a rare flag, which a client can lack.
+    #: The clients at which no value is that of most rows. Elsewhere the column may be a rare flag, which a client can lack.
     measured: set[str] = field(default_factory=set)
 
     def add(self, client: str, values: Array) -> None:
-        if len(values) >= FEWEST:
-            self.ranges.append((float(values.min()), float(values.max()), client))
-            if np.unique(values, return_counts=True)[1].max() <= USUAL_SHARE * len(values):
-                self.measured.add(client)
-        if len(sizes := np.sort(np.abs(values[values != 0]))) >= FEWEST:
-            self.quartiles[client] = tuple(float(sizes[len(sizes) * part // 4]) for part in (1, 2, 3))
+        """Add a client's values. With many small clients the number of NumPy's calls decides the time."""
+        if len(values) < FEWEST:
+            return
+        ordered = values.copy()
+        ordered.sort()
+        self.ranges.append((ordered.item(0), ordered.item(-1), client))
+        # A value that more than half of the rows have is the median.
+        if 2 * np.count_nonzero(ordered == ordered[len(ordered) // 2]) <= len(ordered):
+            self.measured.add(client)
+        if (count := np.count_nonzero(ordered)) >= FEWEST:
+            np.abs(ordered, out=ordered).sort()
+            self.quartiles[client] = tuple([ordered.item(count * part // 4 - count) for part in (1, 2, 3)])
 
     def sentences(self, column: str) -> list[str]:
         constant = [(client, low) for low, high, client in self.ranges if low == high]
@@ -103,7 +112,8 @@ class Differences:
         self._task, self._columns, self._learned, self._are_owners = task, columns, learned, are_owners
         self._counts = Counter[str]()
         self._words: dict[str, dict[str, list[str]]] = {}
-        self._numbers: dict[str, _Numbers] = {}
+        self._numbers = defaultdict[str, _Numbers](_Numbers)
+        self._places = [] if columns is None else [*_find_places(columns)]
 
     def watching(self, parts: Iterable[ClientPart]) -> Iterator[ClientPart]:
         """Yield the parts, and look at them. Those of a client follow each other."""
@@ -124,14 +134,16 @@ class Differences:
             return
         if self._task.kind == "regression":
             for name, values in zip(self._learned, y.reshape(len(y), -1).T, strict=False):
-                self._numbers.setdefault(name, _Numbers()).add(client, values)
-        for column, inputs in _by_column(self._columns, x.reshape(len(x), -1)):
+                self._numbers[name].add(client, values)
+        rows = x.reshape(len(x), -1)
+        for column, place in self._places:
+            inputs = rows[:, place]
             if isinstance(column, Category):
                 words = [str(column.values[at]) for at in np.flatnonzero(inputs.any(0)).tolist()]
                 self._add_words(column.name, client, words, int(inputs.sum()))
             else:  # gaps have become the mean
                 values = inputs[:, 0] if column.mean is None else inputs[inputs != np.float32(column.mean)]
-                self._numbers.setdefault(column.name, _Numbers()).add(client, values)
+                self._numbers[column.name].add(client, values)
 
     def sentences(self) -> list[str]:
         """Return what the user should check before training."""
@@ -150,11 +162,11 @@ class Differences:
             self._words.setdefault(column, {})[client] = words
 
 
-def _by_column(columns: Columns, x: Array) -> Iterator[tuple[Number | Category, Array]]:
-    """Yield the inputs of each column of numbers or words."""
+def _find_places(columns: Columns) -> Iterator[tuple[Number | Category, slice]]:
+    """Yield each column of numbers or words with its place among the inputs."""
     begin = 0
     for column in columns.columns:
         end = begin + len(column.scales)
         if isinstance(column, Number | Category):
-            yield column, x[:, begin:end]
+            yield column, slice(begin, end)
         begin = end + column.gaps

@@ -1,5 +1,6 @@
 """Random sample of examples that do not fit in memory together."""
 
+import heapq
 from typing import Any, Final
 
 import numpy as np
@@ -21,36 +22,47 @@ class HeldOutSample:
 
     def __init__(self, most: int, seed: int) -> None:
         self._most, self._seed = most, seed
-        self._draws = np.empty(0)
+        #: A heap of the kept examples, whose first one is dropped next: minus its draw, minus its number, and its row in `_kept`.
+        self._heap: list[tuple[float, int, int]] = []
+        self._added = 0
         self._kept: list[Array] = []
 
     def __len__(self) -> int:
-        return len(self._draws)
+        return len(self._heap)
 
     def add(self, client: str, x: Rows, y: Array) -> None:
         """Add one client's examples: `x` [n, ...], `y` [n, ...]. Reads only the selected rows of `x`."""
         if not self._kept:  # the operating system allocates memory only when it is written
             self._kept = [np.empty((self._most, *array.shape[1:]), array.dtype) for array in (x, y)]
-        rng = np.random.default_rng([self._seed, int.from_bytes(client.encode())])
-        before, draws = len(self._draws), np.concatenate([self._draws, rng.random(len(y))])
-        chosen = np.argsort(draws, kind="stable")[: self._most]
-        new = np.sort(chosen[chosen >= before])
-        free = np.setdiff1d(np.arange(len(chosen)), chosen[chosen < before])
+        draws = np.random.default_rng([self._seed, int.from_bytes(client.encode())]).random(len(y))
+        places: dict[int, int] = {}
+        for row in np.argsort(draws, kind="stable")[: self._most].tolist():
+            rank = -float(draws[row]), -(self._added + row)
+            if len(self._heap) < self._most:
+                places[row] = len(self._heap)
+                heapq.heappush(self._heap, (*rank, places[row]))
+            elif rank > self._heap[0][:2]:
+                places[row] = self._heap[0][2]
+                heapq.heapreplace(self._heap, (*rank, places[row]))
+            else:
+                break
+        self._added += len(y)
+        new = sorted(places)
         for begin in range(0, len(new), AT_ONCE):
-            rows, places = new[begin : begin + AT_ONCE], free[begin : begin + AT_ONCE]
-            self._kept[0][places], self._kept[1][places] = x[rows - before], y[rows - before]
-        self._draws = np.concatenate([self._draws, np.empty(len(chosen) - before)])
-        self._draws[free] = draws[new]
+            rows = np.array(new[begin : begin + AT_ONCE])
+            free = [places[row] for row in rows.tolist()]
+            self._kept[0][free], self._kept[1][free] = x[rows], y[rows]
 
     def arrays(self) -> tuple[Array, Array]:
         """Return the sample in random order."""
         if not self._kept:
             raise ValueError("the sample has no examples")
-        x, y = (array[: len(self._draws)] for array in self._kept)
-        order = np.argsort(self._draws, kind="stable")
+        x, y = (array[: len(self)] for array in self._kept)
+        ranked = sorted(self._heap, reverse=True)
+        order = np.array([place for _, _, place in ranked], np.int64)
         _reorder(x, order)
         _reorder(y, order)
-        self._draws = self._draws[order]
+        self._heap = [(draw, number, place) for place, (draw, number, _) in enumerate(ranked)][::-1]
         return x, y
 
 

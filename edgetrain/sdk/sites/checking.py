@@ -5,12 +5,13 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
+from edgetrain.contracts.trainers import contents_of
 from edgetrain.datasets.one_client import ClientExamples, described_task
 from edgetrain.errors import DataFileInvalid, SiteInvalid, WorkRefused
 from edgetrain.federated.privacy.example_settings import uncovered_task
 from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, metrics_noise, noisy_metric
 from edgetrain.owner.data import check_own_settings, folder_of, read_by_trainer, read_examples
-from edgetrain.owner.rules import check_own_order
+from edgetrain.owner.rules import check_own_order, check_sizes
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.program import TrainerProgram
 from edgetrain.sdk.sites.documents import CheckedTask
@@ -199,6 +200,7 @@ def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> I
     try:
         if spec is not None:
             check_own_order(rules, spec)
+            check_sizes(policy, [spec.model_bytes, *(file.size for file in contents_of(spec.trainer).values())])
     except WorkRefused as refusal:
         yield f"All work will be refused: {refusal}"
     yield from peer_warnings(policy, rules)

@@ -34,7 +34,7 @@ def serve(
 ) -> None:
     """See `edgetrain.Site.serve`."""
     store, log = home.store, AuditLog(home.store)
-    courier = Courier(store, UrllibHttp())
+    courier = Courier(store, UrllibHttp(), say=say)
     membership.identity_of(store, policy)
     told = next(log.records()).number
     with home.data() as open_data, alone(home.folder / "lock", f"site {policy.name} runs"):

@@ -36,7 +36,10 @@ def next_ticket(device: DeviceApi, task: str) -> Ticket:
 
 def read_files(device: DeviceApi, ticket: Ticket) -> TaskSpec:
     """Download all files that a round provides to its clients."""
-    read = [b"".join(device.file(file.url)) for file in (ticket.weights, ticket.program, ticket.spec)]
+    read = [
+        b"".join(device.transfers.download(file.url, file.size))
+        for file in (ticket.weights, ticket.program, ticket.spec)
+    ]
     return TaskSpec.model_validate_json(read[-1])
 
 
@@ -46,7 +49,7 @@ def bring_update(device: DeviceApi, ticket: Ticket, spec: TaskSpec) -> None:
     offer = offer_of(ticket, update).model_copy(update={"can_measure": ticket.measuring is not None})
     upload = device.offer(ticket, offer).upload
     assert upload is not None
-    device.upload(upload, update)
+    device.transfers.put(upload.url, upload.headers, update)
     assert device.offer(ticket, offer).counted
 
 

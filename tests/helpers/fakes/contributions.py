@@ -14,11 +14,14 @@ from edgetrain.api.rounds.add_update import add_update
 from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.contracts import EvaluationAnswer, Tally, TaskSpec, TensorSpec, Ticket, UpdateOffer, UpdateReply
+from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
 from edgetrain.federated.masking.updates import masked_update
 from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.federated.protocol.features import FEATURES
+from edgetrain.stores.base import Written
 from edgetrain.stores.fleet.devices import DeviceStore
+from edgetrain.support.pieces import Parted
 from tests.helpers.fakes.stores import MemoryStore
 
 TABLE_KEY = [{"AttributeName": "PK", "KeyType": "HASH"}, {"AttributeName": "SK", "KeyType": "RANGE"}]
@@ -60,8 +63,14 @@ class Bucket(MemoryStore):
     def presigned(self, key: str, *, seconds: int) -> str:
         return f"https://get/{key}?{seconds}"
 
-    def presigned_put(self, key: str, *, size: int, sha256: str, seconds: int) -> tuple[str, dict[str, str]]:
-        return f"https://put/{key}?{seconds}", {"size": str(size), "sha256": sha256}
+    def presigned_put(self, key: str, *, size: int, sha256: str | None, seconds: int) -> tuple[str, dict[str, str]]:
+        return f"https://put/{key}?{seconds}", {"size": str(size), "sha256": sha256 or ""}
+
+    def put_hashed_once(self, key: str, body: Parted, sha256: bytes) -> Written:
+        whole = body.part(0, len(body))
+        if hashlib.sha256(whole).digest() != sha256:
+            raise DataInvalid(key)
+        return self.put_once(key, whole)
 
 
 def update_of(ticket: Ticket, specs: Sequence[TensorSpec], num_examples: int = 10, kept: Collection[str] = ()) -> bytes:

@@ -236,13 +236,13 @@ class Deployment:
         """Pass an event of API Gateway to the route's function, and return the response."""
         return serve_route(self.routes[event["routeKey"]])(json.loads(json.dumps(event)), FakeContext())
 
-    def pieces(self, url: str) -> Iterator[bytes]:
+    def pieces(self, url: str, start: int = 0) -> Iterator[bytes]:
         self._check_network()
         key = url.removeprefix("https://models.example/").partition("?")[0]
         body = self.instead.get(key.rpartition("/")[2], self.versions.objects[key][-1])
         self.asked.append(f"file {key}")
-        yield body[:3]
-        yield body[3:]
+        yield body[start : start + 3]
+        yield body[start + 3 :]
 
     def _check_network(self) -> None:
         if self.away:

@@ -110,14 +110,14 @@ class OpenDeployment(Deployment):
             raise lost
         return answer
 
-    def pieces(self, url: str) -> Iterator[bytes]:
+    def pieces(self, url: str, start: int = 0) -> Iterator[bytes]:
         if not url.startswith(FILES):
-            yield from super().pieces(url)
+            yield from super().pieces(url, start)
             return
         self._check_network()
         digest = url.removeprefix(FILES).partition("?")[0]
         self.asked.append(digest)
-        yield self.instead.get(digest, self.files[digest])
+        yield self.instead.get(digest, self.files[digest])[start:]
 
     def _answer(self, name: str, query: dict[str, str], headers: Mapping[str, str], body: bytes) -> Answer:
         if name == "PUT update":

@@ -269,9 +269,9 @@ class Operator(Federation):
             done.get("body", "").encode(),
         )
 
-    def pieces(self, url: str) -> Iterator[bytes]:
+    def pieces(self, url: str, start: int = 0) -> Iterator[bytes]:
         key = urlsplit(url).path[1:]
-        yield (self.stores.runs if key.startswith("runs/") else self.stores.models).get(key)
+        yield (self.stores.runs if key.startswith("runs/") else self.stores.models).get(key)[start:]
 
 
 def scores(model, x, y):

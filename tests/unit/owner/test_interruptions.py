@@ -25,8 +25,8 @@ def watch(client: Client, patch: pytest.MonkeyPatch, step: Callable[[str], None]
     """Call `step` in each download, in the training, before bytes reach the disk, and before and after each request."""
     pieces, answer, sync = client.cloud.pieces, client.cloud._answer, os.fsync
 
-    def downloading(url):
-        yield from pieces(url)
+    def downloading(url, start):
+        yield from pieces(url, start)
         step("download")
 
     def answering(name, *rest):

@@ -1,0 +1,63 @@
+"""Copy the operator's files into a site's inbox, with little memory, and in as many attempts as the link needs."""
+
+import time
+from collections.abc import Callable
+from itertools import chain
+
+from edgetrain import limits
+from edgetrain.contracts import TaskFile
+from edgetrain.device.http import checked
+from edgetrain.device.transfers import Transfers
+from edgetrain.errors import ApiUnavailable, TransferUnfinished
+from edgetrain.owner import layout
+from edgetrain.stores.base import ObjectStore, put_pieces
+from edgetrain.stores.parts import StoredParts, delete_parts, part_key
+
+NAME = "a file of the task"
+
+
+class Downloads:
+    """Downloads into a store. What has arrived of a large file is stored in parts, until all of it is there."""
+
+    def __init__(self, store: ObjectStore, transfers: Transfers, clock: Callable[[], float] = time.time) -> None:
+        self._store, self._transfers, self._clock = store, transfers, clock
+
+    def store(self, key: str, file: TaskFile, head: bytes = b"") -> None:
+        """Store `head` and then the file under `key`, if it has its SHA-256.
+
+        Raises:
+            ApiUnavailable: the link is down, or the file has other content.
+            TransferUnfinished: the time is over. The next call continues.
+        """
+        if file.size <= limits.TRANSFER_PART_BYTES:
+            pieces = checked(self._transfers.download(file.url, file.size), NAME, file.size, file.sha256)
+            self._store.put_once(key, b"".join([head, *pieces]))
+            return
+        prefix = layout.parts(file.sha256)
+        parts = StoredParts(self._store, prefix)
+        if len(parts) < file.size:
+            self._download_rest(file, prefix, len(parts))
+            if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
+                raise TransferUnfinished(f"{NAME} has arrived: the next attempt checks it")
+            parts = StoredParts(self._store, prefix)
+        try:
+            put_pieces(self._store, key, chain([head], checked(parts, NAME, file.size, file.sha256)))
+        except ApiUnavailable:  # other content, which no further part would mend
+            delete_parts(self._store, prefix)
+            raise
+        delete_parts(self._store, prefix)
+
+    def _download_rest(self, file: TaskFile, prefix: str, offset: int) -> None:
+        buffer = bytearray()
+        try:
+            for piece in self._transfers.download(file.url, file.size, offset):
+                buffer += piece
+                if offset + len(buffer) > file.size:
+                    break
+                if len(buffer) >= limits.TRANSFER_PART_BYTES:
+                    body, buffer = bytes(buffer), bytearray()
+                    self._store.put_once(part_key(prefix, offset), body)
+                    offset += len(body)
+        finally:
+            if buffer:
+                self._store.put_once(part_key(prefix, offset), bytes(buffer))
