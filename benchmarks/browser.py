@@ -28,7 +28,7 @@ from benchmarks.peers import HOME, ROOT
 from benchmarks.step_build import build, task_file
 from benchmarks.step_program import noise, program_in, train, weights_in
 from benchmarks.step_turns import BATCH, RATE, SEED
-from benchmarks.tables import Table, add_write_option
+from benchmarks.tables import Table, add_write_option, say
 from edgetrain.cli.browser import browser, find_browser
 from edgetrain.runtime.program import TrainingProgram
 
@@ -153,10 +153,6 @@ def try_peer(page: "Page", backend: str, seconds: dict[str, list[float]], cannot
         seconds.setdefault(f"TensorFlow.js, {backend}", []).append(result["seconds"])
     else:
         cannot[backend] = result["error"]
-
-
-def say(text: str) -> None:
-    sys.stderr.write(f"benchmarks: {text}\n")
 
 
 def main() -> None:

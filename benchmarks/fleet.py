@@ -12,7 +12,6 @@ import hashlib
 import json
 import platform
 import statistics
-import sys
 import tempfile
 import threading
 import time
@@ -29,7 +28,7 @@ from typing import Any, Final, TypeVar
 import numpy as np
 
 from benchmarks.deployed import lift_limits
-from benchmarks.tables import Table, add_write_option
+from benchmarks.tables import Table, add_write_option, say
 from edgetrain import keys
 from edgetrain.cli.cloud import deploy_application
 from edgetrain.cli.demos.federation import fresh_cloud
@@ -231,10 +230,6 @@ def summary(seconds: Mapping[str, list[float]]) -> dict[str, dict[str, float]]:
         cuts = statistics.quantiles(times, n=100, method="inclusive")
         rows[kind] = {"requests": len(times), "p50_ms": round(1000 * cuts[49], 1), "p99_ms": round(1000 * cuts[98], 1)}
     return rows
-
-
-def say(text: str) -> None:
-    sys.stderr.write(f"benchmarks: {text}\n")
 
 
 def show(document: dict[str, Any], page: Path | None) -> None:

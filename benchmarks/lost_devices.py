@@ -18,8 +18,8 @@ import boto3
 import numpy as np
 from moto import mock_aws
 
-from benchmarks.fleet import made_up, say
-from benchmarks.tables import Table, add_write_option
+from benchmarks.fleet import made_up
+from benchmarks.tables import Table, add_write_option, say
 from edgetrain import keys, limits
 from edgetrain.api.http import Request
 from edgetrain.api.rounds.add_heartbeat import add_heartbeat

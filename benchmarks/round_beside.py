@@ -5,7 +5,7 @@
 Programs run alternately, each pass in a new process, with the same work file (`benchmarks.reference_work`). Other projects run in separate
 environments (`benchmarks.peers`), which the first use installs. For each program it prints the seconds of a round (by the program's own
 clock, without evaluation), the total run time, and the CPU seconds of all its processes. Peak memory is the sum of their proportional set
-sizes, sampled four times a second in one further pass, because sampling slows programs with many processes. `bare` is two TensorFlow
+sizes, sampled four times a second in a further short pass, because sampling slows programs with many processes. `bare` is two TensorFlow
 processes without a framework: the practical lower bound, and the 1.00 of the ratios.
 Edgetrain's permanent preparations (deployment, program, data) are done before the first pass. `--write` keeps the rows of peers
 that were not measured. Linux only.
@@ -23,10 +23,11 @@ from benchmarks.peers import python_of
 from benchmarks.reference_work import CNN, RESNET8, network_of, options
 from benchmarks.round import measure as play_ours
 from benchmarks.round_simulated import measure as simulate
-from benchmarks.tables import Table, add_write_option
+from benchmarks.tables import Table, add_write_option, say
 from benchmarks.trees import run_watched
 
 BOUND: Final = "bare"
+MEMORY_ROUNDS: Final = 4
 #: Program -> the environment of its interpreter, its module, and the arguments between the file and the number of rounds.
 PROGRAMS: Final[Mapping[str, tuple[str | None, str, tuple[str, ...]]]] = {
     "ours": (None, "benchmarks.round", ("--json", "--data")),
@@ -94,17 +95,28 @@ def main() -> None:
     add_write_option(parser, "benchmarks/README.md")
     arguments = parser.parse_args()
     for peer in arguments.peers:
+        say(f"installing {peer}, unless it is installed")
         python_of(str(PROGRAMS[peer][0]))
+    say("deploying, building the program, and importing the data, unless that was done before")
     play_ours(arguments.data, 1)
     simulate(arguments.data, 1)
     results_of: dict[str, list[dict[str, Any]]] = {program: [] for program in (*arguments.peers, *OURS)}
-    for _ in range(arguments.passes):
+    for number in range(1, arguments.passes + 1):
         for program, passes in results_of.items():
-            passes.append(run(program, arguments.data, arguments.rounds))
-    results = {
-        program: summary(passes, run(program, arguments.data, arguments.rounds, memory=True)["peak_mb"])
-        for program, passes in results_of.items()
-    }
+            passes.append(found := run(program, arguments.data, arguments.rounds))
+            ratio = (
+                found["seconds_per_round"] / results_of[BOUND][-1]["seconds_per_round"]
+                if results_of.get(BOUND)
+                else None
+            )
+            say(
+                f"pass {number} of {arguments.passes}, {program}: {found['seconds_per_round']:.3f} s a round"
+                f"{'' if ratio is None else f', ratio {ratio:.2f}'}, {found['wall_seconds']:.0f} s in all"
+            )
+    results = {}
+    for program, passes in results_of.items():
+        say(f"measuring the memory of {program}")
+        results[program] = summary(passes, run(program, arguments.data, MEMORY_ROUNDS, memory=True)["peak_mb"])
     network = network_of(arguments.data)
     if arguments.json:
         sys.stdout.write(json.dumps({"machine": platform.machine(), "results": results}) + "\n")

@@ -3,7 +3,9 @@
 import argparse
 import os
 import platform
+import re
 import subprocess
+import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -91,9 +93,23 @@ def _cells(lines: Iterable[str]) -> list[list[str]]:
     return [[cell.strip() for cell in line.strip()[1:-1].split("|")] for line in lines if line.startswith("|")]
 
 
+def say(text: str) -> None:
+    """Print a line about the progress, apart from the results."""
+    print(f"benchmarks: {text}", file=sys.stderr, flush=True)
+
+
+def read_processor() -> str:
+    """Return the processor's name, and its widest vector instructions on x86."""
+    file = Path("/proc/cpuinfo")
+    about = file.read_text() if file.exists() else ""
+    name = re.search(r"model name\s*: (.*)", about)
+    vectors = next((f", {shown}" for flag, shown in (("avx512f", "AVX-512"), ("avx2", "AVX2")) if flag in about), "")
+    return (name[1].strip() if name else platform.machine()) + vectors
+
+
 def circumstances() -> str:
     """Return the date, the commit and the machine, as the end of a sentence."""
-    machine = f"{os.cpu_count()} cores ({platform.machine()}), load {os.getloadavg()[1]:.1f}"
+    machine = f"{os.cpu_count()} cores ({read_processor()}), load {os.getloadavg()[1]:.1f}"
     return f"on {datetime.now(UTC):%Y-%m-%d} at commit `{_commit()}`, on {machine}"
 
 

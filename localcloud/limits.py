@@ -5,6 +5,9 @@ from typing import Final
 KIB: Final = 1024
 MIB: Final = 1024 * KIB
 
+# Amazon S3: the body of one request.
+S3_BODY_BYTES: Final = 5 * 1024 * MIB
+
 # AWS Step Functions (service quotas, 2026).
 STATE_PAYLOAD_BYTES: Final = 262_144
 HISTORY_EVENTS: Final = 25_000

@@ -1,6 +1,7 @@
 """Divide a client's examples into its training and its test part."""
 
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from typing import Any, Final
 
 import numpy as np
@@ -71,8 +72,17 @@ def joined(parts: Sequence[Examples]) -> Examples:
 
 def _overlap(rows: Array) -> bool:
     """Return whether most examples end as the next one begins."""
-    firsts = np.unique(np.linspace(0, len(rows) - 2, PAIRS).astype(np.int64))
-    return 2 * sum(_continues(rows[at], rows[at + 1]) for at in firsts) > len(firsts)
+    firsts = _spread_rows(len(rows))
+    candidates = firsts[(rows[firsts, 1:] == rows[firsts + 1, :1]).any(1)] if rows.shape[1] else firsts[:0]
+    return 2 * len(candidates) > len(firsts) and 2 * sum(_continues(rows[at], rows[at + 1]) for at in candidates) > len(
+        firsts
+    )
+
+
+@lru_cache(maxsize=256)
+def _spread_rows(count: int) -> Array:
+    """Return the numbers of some evenly spaced rows among `count`, each of which has a next one."""
+    return np.unique(np.linspace(0, count - 2, PAIRS).astype(np.int64))
 
 
 def _continues(one: Array, other: Array) -> bool:

@@ -53,11 +53,12 @@ class Transfers:
 
         `offer` calls the API with the size of the parts that this link can carry.
         """
-        report, reply, first_missing = self._progress("uploaded", update.size), offer(self._part_bytes), -1
+        report, reply, last_sent = self._progress("uploaded", update.size), offer(self._part_bytes), -1
         setbacks = 0
         while (upload := reply.upload) is not None:
             offset = upload.parts[0].offset if upload.parts else 0
-            setbacks += offset <= first_missing
+            if offset <= last_sent:
+                setbacks, last_sent = setbacks + 1, -1
             if setbacks > limits.UPLOAD_SETBACKS:
                 raise ApiUnavailable("the API did not find the uploaded update")
             try:
@@ -68,7 +69,7 @@ class Transfers:
                 if not self._shrink_parts(upload, update.size):
                     raise
             else:
-                first_missing = offset
+                last_sent = offset
             reply = offer(self._part_bytes)
         if not reply.counted:
             raise ApiUnavailable("the API did not find the uploaded update")

@@ -217,15 +217,16 @@ def write_record(store: ObjectStore, key: str, record: Record) -> Record:
     return record if written.created else read_record(store, key, type(record))
 
 
-def put_pieces(store: ObjectStore, key: str, pieces: Iterable[bytes]) -> StoredObject:
+def put_pieces(store: ObjectStore, key: str, pieces: Iterable[bytes | memoryview]) -> StoredObject:
     """Store a write-once object that may not fit in memory. If `pieces` raises, nothing is stored."""
     writer = store.writer(key)
     try:
         for piece in pieces:
             writer.write(piece)
         return writer.finish().stored
-    finally:
+    except BaseException:
         writer.abort()
+        raise
 
 
 def copy_verified(source: ObjectStore, key: str, sha256: str, target: ObjectStore, new_key: str) -> StoredObject:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from edgetrain.errors import DataInvalid, ObjectNotFound
+from edgetrain.federated.headers import ByteSource
 from edgetrain.stores.base import ListedObject, PrivateStore, StoredObject, StoredVersion, Written
 from edgetrain.support.pieces import Body, buffers_of, pieces_of, sha256_of_file
 
@@ -61,7 +62,7 @@ class FolderStore:
         """Record the SHA-256 of a stored object, as a bucket stores it with the object."""
         self._digests[key] = sha256
 
-    def open(self, key: str, *, version_id: str, size: int) -> "FileSource":
+    def open(self, key: str, *, version_id: str, size: int) -> ByteSource:
         """See `ObjectStore`."""
         return FileSource(self._prefix + key, size)
 
@@ -164,7 +165,7 @@ class PrivateFolder(FolderStore, PrivateStore):
         self.forget(prefix)
 
     def _open_new(self, key: str, path: str) -> io.FileIO:
-        if not key.endswith(RECORD):
+        if not key.endswith(RECORD) and os.path.isdir(self._spares_for(key)):  # noqa: PTH112
             with suppress(FileNotFoundError), os.scandir(self._spares_for(key)) as spares:
                 for spare in spares:
                     with suppress(FileNotFoundError):  # another process has taken it
@@ -258,7 +259,8 @@ class FileWriter:
     def abort(self) -> None:
         """See `ObjectWriter`."""
         self._file.close()
-        Path(self._fresh).unlink(missing_ok=True)
+        with suppress(FileNotFoundError):
+            os.unlink(self._fresh)  # noqa: PTH108
 
     def _close(self) -> int:
         with self._file:

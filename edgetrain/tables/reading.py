@@ -23,8 +23,8 @@ from edgetrain.text.answers import EVERY
 from edgetrain.text.names import plain
 from edgetrain.text.numbers import Mark
 
-#: A whole table is in memory: with ten columns it takes some 500 MB.
-MOST_ROWS: Final = 1_000_000
+#: A whole table is in memory: with ten columns it takes some 1,000 MB.
+MOST_ROWS: Final = 2_000_000
 #: Rows that are Python objects at a time, which take much more memory than arrays.
 BLOCK: Final = 2_048
 #: Rows of units or descriptions that may be between the names and the first example.

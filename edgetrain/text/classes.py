@@ -60,6 +60,8 @@ class Classes:
 
     def numbers_of(self, labels: npt.NDArray[Any]) -> tuple[npt.NDArray[np.int64], int | None]:
         """Return the classes of labels [n], and the first row without one (its number is -1)."""
+        if labels.dtype.kind in "iu" and labels.size and labels.min() >= 0 and labels.max() < len(self._names):
+            return labels.astype(np.int64).reshape(-1), None
         different, rows = np.unique(labels, return_inverse=True)
         numbers = [self.number_of(label) for label in different.tolist()]
         by_row = np.array([-1 if number is None else number for number in numbers], np.int64)[rows.reshape(-1)]

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from localcloud import limits
 from localcloud.s3 import checksums
 from localcloud.s3.blobs import Blob, BlobStore
 from localcloud.s3.errors import S3Error, invalid_request
@@ -36,17 +37,20 @@ def receive(request: Request, store: BlobStore) -> Received:
     """Read the complete body and verify it.
 
     Raises:
-        S3Error: IncompleteBody, a malformed aws-chunked body, or a wrong checksum.
+        S3Error: EntityTooLarge, IncompleteBody, a malformed aws-chunked body, or a wrong checksum.
     """
     trailers: dict[str, str] = {}
     is_chunked = request.header("x-amz-content-sha256").startswith("STREAMING-")
+    declared = request.header("x-amz-decoded-content-length" if is_chunked else "content-length")
+    if declared and int(declared) > limits.S3_BODY_BYTES:
+        raise S3Error(400, "EntityTooLarge", "Your proposed upload exceeds the maximum allowed size")
     pieces = _unwrapped(_Lines(request.chunks()), trailers) if is_chunked else request.chunks()
     algorithm = _algorithm(request)
     # SHA-256 is always computed, because it is the file's name.
     hashed = checksums.ALGORITHMS[algorithm]() if algorithm is not None and algorithm != "SHA256" else None
     blob = store.receive(_fed(pieces, hashed))
     try:
-        _check_length(request, blob, is_chunked)
+        _check_length(declared, blob)
         digest = hashed.digest() if hashed is not None else bytes.fromhex(blob.sha256)
         checksum = _check(request, trailers, algorithm, digest, blob)
     except S3Error:
@@ -75,8 +79,7 @@ def _algorithm(request: Request) -> str | None:
     return checksums.algorithm_named(declared) if declared else None
 
 
-def _check_length(request: Request, blob: Blob, is_chunked: bool) -> None:
-    declared = request.header("x-amz-decoded-content-length" if is_chunked else "content-length")
+def _check_length(declared: str, blob: Blob) -> None:
     if declared and int(declared) != blob.size:
         raise S3Error(
             400,

@@ -21,6 +21,8 @@ FEWEST: Final = 10
 TENFOLD: Final = 8
 #: Columns that are reported, each in a sentence.
 MOST_REPORTED: Final = 10
+#: Clients that are compared. Among more, some would differ by chance.
+MAX_COMPARED: Final = 1_000
 
 
 def stray_classes(counts: Mapping[str, int]) -> list[str]:
@@ -117,20 +119,20 @@ class Differences:
 
     def watching(self, parts: Iterable[ClientPart]) -> Iterator[ClientPart]:
         """Yield the parts, and look at them. Those of a client follow each other."""
-        for client, group in groupby(parts, key=lambda part: part.client):
-            own = [*group]
-            x = None if self._columns is None else np.concatenate([part.x[:] for part in own])
+        for number, (client, group) in enumerate(groupby(parts, key=lambda part: part.client)):
+            own, is_compared = [*group], self._are_owners and self._columns is not None and number < MAX_COMPARED
+            x = np.concatenate([part.x[:] for part in own]) if is_compared else None
             self._add(client, x, np.concatenate([part.y for part in own]))
             yield from own
 
     def _add(self, client: str, x: Array | None, y: Array) -> None:
+        """Count a client's classes, and with `x` keep what is needed to compare it."""
         if self._task.kind == "classification" and y.ndim == 1:
-            classes, counts = np.unique(y, return_counts=True)
-            names = [self._task.labels[int(number)] for number in classes]
-            self._counts.update(dict(zip(names, counts.tolist(), strict=True)))
-            if self._are_owners and self._columns is not None:
-                self._add_words(self._learned[0], client, names, len(y))
-        if not self._are_owners or self._columns is None or x is None:
+            counts = {self._task.labels[int(number)]: count for number, count in sorted(Counter(y.tolist()).items())}
+            self._counts.update(counts)
+            if x is not None:
+                self._add_words(self._learned[0], client, [*counts], len(y))
+        if x is None:
             return
         if self._task.kind == "regression":
             for name, values in zip(self._learned, y.reshape(len(y), -1).T, strict=False):

@@ -100,6 +100,10 @@ class Tables:
             else:
                 remarks.name(WITHOUT_EXAMPLES, table.name)
 
+    def forget(self) -> None:
+        """Free the memory of the table that was read last."""
+        self._last = None
+
     def _file(self, path: Path, reading: Reading) -> Table:
         """Read a file, unless it was the last one: an import looks at its first table beforehand."""
         if self._last is None or self._last[:2] != (path, reading):

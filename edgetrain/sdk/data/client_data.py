@@ -20,7 +20,15 @@ from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.encoding import Counts, count_labels, encoding_of, identity_of
 from edgetrain.sdk.data.sampled_tests import HeldOutSample
 from edgetrain.sdk.data.stored_pictures import StoredPictures
-from edgetrain.sdk.data.task_data import Check, dataset_id_of, encoded_pieces, make_current, store_examples, store_index
+from edgetrain.sdk.data.task_data import (
+    Check,
+    dataset_id_of,
+    encoded_pieces,
+    is_small,
+    make_current,
+    store_examples,
+    store_index,
+)
 from edgetrain.stores.base import ObjectStore, find_record, sha256_of
 from edgetrain.tasks.base import Task
 
@@ -192,6 +200,9 @@ def _stored(done: _Import, source: ClientSource, check: Check | None) -> Iterato
         for part in source:
             if check is not None:
                 check(f"client {part.client}" if part.client else "the test set", part.x)
+            if is_small(part.x) and not (waiting or done.data.ahead):  # sooner than a thread could take it over
+                yield done.put(part)
+                continue
             waiting.append(pool.submit(done.put, part))
             if len(waiting) == 2 * UPLOADS:
                 yield waiting.popleft().result()

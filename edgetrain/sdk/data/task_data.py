@@ -4,6 +4,7 @@ import hashlib
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
+from functools import lru_cache
 from math import prod
 from typing import Any
 
@@ -18,7 +19,7 @@ from edgetrain.errors import DataInvalid, UsageError
 from edgetrain.federated import weights
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.data.encoding import count_labels, encoding_of, identity_of
-from edgetrain.stores.base import ObjectStore, StoredObject
+from edgetrain.stores.base import ObjectStore, StoredObject, put_pieces
 from edgetrain.stores.current_task import write_index
 from edgetrain.tasks.base import Examples, Task
 from edgetrain.tasks.files.without_keras import own_examples
@@ -31,6 +32,7 @@ JSON = "application/json"
 ID_DIGITS = 32
 #: Approximate size of the pieces in which examples are encoded.
 PIECE_BYTES = 4 * limits.MIB
+SMALL_BYTES = 1 << 16
 
 
 #: Checks examples against the model. The text is the beginning of an error message.
@@ -135,12 +137,18 @@ def encoded_pieces(x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = No
         (Y, y),
         *([] if sample_weight is None else [(SAMPLE_WEIGHT, sample_weight)]),
     )
-    yield weights.header_bytes([TensorSpec(name=name, shape=a.shape, dtype=kinds[name]) for name, a in arrays])
+    yield _encode_header(tuple((name, tuple(array.shape), kinds[name]) for name, array in arrays))
     for name, array in arrays:
         kind = np.dtype(kinds[name]).newbyteorder("<")
         rows = max(1, PIECE_BYTES // max(1, prod(array.shape[1:]) * kind.itemsize))
         for begin in range(0, len(array), rows):
             yield array[begin : begin + rows].astype(kind, copy=False).tobytes()
+
+
+@lru_cache(maxsize=1024)
+def _encode_header(tensors: tuple[tuple[str, tuple[int, ...], str], ...]) -> bytes:
+    """Return the header for tensors with these names, shapes and types. Many small clients have the same."""
+    return weights.header_bytes([TensorSpec(name=name, shape=shape, dtype=kind) for name, shape, kind in tensors])
 
 
 def split_bodies(examples: Examples, split: Split) -> list[tuple[bytes, int]]:
@@ -175,14 +183,13 @@ def store_examples(
     data: ObjectStore, key: str, x: Rows, y: npt.NDArray[Any], sample_weight: Rows | None = None
 ) -> StoredObject:
     """Encode and store examples in pieces, unless the object exists."""
-    writer = data.writer(key)
-    try:
-        for piece in encoded_pieces(x, y, sample_weight):
-            writer.write(piece)
-        return writer.finish().stored
-    except BaseException:
-        writer.abort()
-        raise
+    pieces = encoded_pieces(x, y, sample_weight)
+    return data.put_once(key, b"".join(pieces)).stored if is_small(x) else put_pieces(data, key, pieces)
+
+
+def is_small(x: Rows) -> bool:
+    """Return whether examples are in memory, and so few that the effort for each object counts more than their bytes."""
+    return isinstance(x, np.ndarray) and x.nbytes < SMALL_BYTES
 
 
 def store_part(data: ObjectStore, key: str, client: str, body: bytes, examples: int) -> ClientData:

@@ -35,6 +35,7 @@ from edgetrain.runtime.trainers.thread_limits import OPENMP, libraries_limited_t
 from edgetrain.sdk.simulation.processes import Processes
 from edgetrain.stores.folder import FolderStore, PrivateFolder
 from edgetrain.stores.memory_state_table import MemoryStateTable
+from edgetrain.stores.packed_folder import PackedFolder
 from edgetrain.support.cores import usable_cores
 from edgetrain.support.delivery import Delivery
 from edgetrain.support.user_cache import cache_folder
@@ -65,7 +66,8 @@ def folder_stores(folder: Path, state_table: MemoryStateTable, *, is_private: bo
     `is_private`: the folder is a temporary one that only this simulation uses.
     """
     kind = PrivateFolder if is_private else FolderStore
-    data, runs, models = (kind(folder / name) for name in ("data", "runs", "models"))
+    data = (PackedFolder if is_private else FolderStore)(folder / "data")
+    runs, models = kind(folder / "runs"), kind(folder / "models")
     return RoundStores(data, runs, models, state_table, tickets=cast("Any", None), is_simulated=True)
 
 

@@ -65,6 +65,7 @@ def task_for(
         _check_options(options, public)
         tables = tables_of(options, frames)
         survey = survey_tables(tables, learned) if public is None else describe_tables(tables, public)
+        tables.forget()
         source, reasons = (
             task_source(survey),
             _reasons(survey, is_series=bool(options.test_last), is_public=public is not None),

@@ -201,3 +201,13 @@ def test_only_selected_rows_are_read():
         sample.add(client, later, x[:, 0])
         assert later.most <= 5 * x.itemsize
     np.testing.assert_array_equal(sample.arrays()[0][:, 0], sample.arrays()[1])
+
+
+def test_the_sample_has_the_examples_with_the_smallest_draws_of_many_clients():
+    sample, drawn = HeldOutSample(50, 3), {}
+    for number in range(300):
+        name, rows = f"c{number}", np.arange(4 * number, 4 * number + 4)
+        sample.add(name, rows[:, None], rows)
+        drawn |= dict(zip(np.random.default_rng([3, int.from_bytes(name.encode())]).random(4), rows, strict=True))
+    x, y = sample.arrays()
+    assert x[:, 0].tolist() == y.tolist() == [drawn[draw] for draw in sorted(drawn)[:50]]

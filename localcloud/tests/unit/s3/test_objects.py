@@ -276,3 +276,9 @@ def test_what_is_put_again_has_not_the_tags_of_before(s3, bucket):
     assert s3.client.get_object_tagging(Bucket=bucket, Key="k")["TagSet"] == [{"Key": "a", "Value": "1"}]
     s3.client.put_object(Bucket=bucket, Key="k", Body=b"2")
     assert s3.client.get_object_tagging(Bucket=bucket, Key="k")["TagSet"] == []
+
+
+def test_a_body_beyond_the_limit_is_refused(s3, bucket, monkeypatch):
+    monkeypatch.setattr("localcloud.limits.S3_BODY_BYTES", len(BODY) - 1)
+    assert refused(s3.client.put_object, Bucket=bucket, Key="k", Body=BODY) == ("EntityTooLarge", 400)
+    s3.client.put_object(Bucket=bucket, Key="k", Body=BODY[1:])
