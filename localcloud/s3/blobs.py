@@ -9,6 +9,7 @@ import tempfile
 import threading
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -17,6 +18,8 @@ from localcloud.durable import Files
 from localcloud.wsgi import CHUNK
 
 INCOMING: Final = "incoming"
+#: A smaller piece is hashed sooner than another thread could take it over.
+THREAD_BYTES: Final = 1 << 17
 
 
 @dataclass(frozen=True)
@@ -105,11 +108,18 @@ class BlobStore:
         incoming = Path(name)
         try:
             try:
-                for piece in pieces:
-                    self._files.write(handle, piece)
-                    sha256.update(piece)
-                    md5.update(piece)
-                    size += len(piece)
+                with ThreadPoolExecutor(1) as beside:  # MD5 takes as long as all the rest
+                    hashing: Future[None] | None = None
+                    for piece in pieces:
+                        if hashing is not None:
+                            hashing.result()
+                        if len(piece) < THREAD_BYTES:
+                            md5.update(piece)
+                        else:
+                            hashing = beside.submit(md5.update, piece)
+                        self._files.write(handle, piece)
+                        sha256.update(piece)
+                        size += len(piece)
             finally:
                 os.close(handle)
         except BaseException:

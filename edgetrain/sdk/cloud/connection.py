@@ -52,6 +52,7 @@ class Connection:
 
         attempts = 3 if self.is_local else 5
         config = Config(
+            max_pool_connections=32,  # a report reads many rounds at once
             connect_timeout=5,
             read_timeout=60,
             retries={"mode": "standard", "total_max_attempts": attempts},
