@@ -94,6 +94,7 @@ STATES: Final[dict[str, StateSpec]] = {
         ),
         # It copies the initial weights.
         memory_mb=ONE_VCPU_MB,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
     ),
     "ReservePrivacy": StateSpec(
         access=Access(
@@ -206,7 +207,7 @@ STATES: Final[dict[str, StateSpec]] = {
         ),
         # The weights are in memory several times: as they were read, in LiteRT's order, and in the frozen model.
         memory_mb=ONE_VCPU_MB,
-        timeout_seconds=300,
+        timeout_seconds=limits.LAMBDA_TIMEOUT_SECONDS,
         runs_models=True,
     ),
     "PromoteResult": StateSpec(

@@ -68,6 +68,7 @@ class Transfers:
             except ApiUnavailable:
                 if not self._shrink_parts(upload, update.size):
                     raise
+                report(offset)
             else:
                 last_sent = offset
             reply = offer(self._part_bytes)
@@ -90,7 +91,7 @@ class Transfers:
             report(part.offset + part.size)
         if breaks > len(upload.parts) / SHRINK:
             self._part_bytes = max(self._part_bytes // 2, limits.MIN_PART_BYTES)
-        elif not breaks:
+        elif not breaks and 2 * self._part_bytes < update.size:  # otherwise the API would want it whole
             self._part_bytes = min(2 * self._part_bytes, limits.TRANSFER_PART_BYTES)
 
     def _shrink_parts(self, failed: Upload, size: int) -> bool:

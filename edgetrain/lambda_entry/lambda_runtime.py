@@ -46,7 +46,8 @@ PROMPT: Final = Config(
     # Presigned URLs with the region's own host. botocore's default is the global host, which redirects requests for a new bucket
     # for up to a day: the signature is not valid at another host, and a browser's preflight request follows no redirect.
     signature_version="s3v4",
-    s3={"addressing_style": "virtual"},
+    # A signed payload would be read twice, and an update in parts is large. Its put has a checksum.
+    s3={"addressing_style": "virtual", "payload_signing_enabled": False},
 )
 
 PACKAGE: Final = "edgetrain"

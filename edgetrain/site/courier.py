@@ -163,10 +163,12 @@ class Courier:
 
     def give_up(self, policy: SitePolicy, run_id: str | None, attempt: str | None = None) -> None:
         """Tell the round that the site's work has failed, after `ask` for this run or `send` for this attempt has failed for good."""
+        order = None if attempt is None else open_order(self._store, attempt)
         if attempt is not None:
-            run_id = open_order(self._store, attempt).terms.run_id
             self.settle(policy, attempt)
-        if (ticket := self._call(policy, lambda api: api.site_work(run_id))) is not None:
+        ticket = self._call(policy, lambda api: api.site_work(run_id if order is None else order.terms.run_id))
+        # By now the run may have further work, which another execution does.
+        if ticket is not None and (order is None or (order.ticket, order.terms) == (ticket.ticket, ticket.terms)):
             about = about_of(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
             reason = "the work could not be received or sent: the state machine SiteWork, or a server's output, has the error"
             self._refuse(policy, ticket.ticket, about, WorkRefused(reason, code="failed"))

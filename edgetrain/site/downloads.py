@@ -8,12 +8,13 @@ from edgetrain import limits
 from edgetrain.contracts import TaskFile
 from edgetrain.device.http import checked
 from edgetrain.device.transfers import Transfers
-from edgetrain.errors import ApiUnavailable, TransferUnfinished
+from edgetrain.errors import ApiUnavailable, ObjectNotFound, TransferUnfinished
 from edgetrain.owner import layout
 from edgetrain.stores.base import ObjectStore, put_pieces
 from edgetrain.stores.parts import StoredParts, delete_parts, part_key
 
 NAME = "a file of the task"
+TAKEN = f"other work has received {NAME} at the same time, and has taken its parts: the next attempt continues"
 
 
 class Downloads:
@@ -36,18 +37,23 @@ class Downloads:
         prefix = layout.parts(file.sha256)
         parts = StoredParts(self._store, prefix)
         if len(parts) < file.size:
-            self._download_rest(file, prefix, len(parts))
+            arrived = self._download_rest(file, prefix, len(parts))
             if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
                 raise TransferUnfinished(f"{NAME} has arrived: the next attempt checks it")
             parts = StoredParts(self._store, prefix)
+            if len(parts) < min(arrived, file.size):
+                raise TransferUnfinished(TAKEN)
         try:
             put_pieces(self._store, key, chain([head], checked(parts, NAME, file.size, file.sha256)))
+        except ObjectNotFound as error:
+            raise TransferUnfinished(TAKEN) from error
         except ApiUnavailable:  # other content, which no further part would mend
             delete_parts(self._store, prefix)
             raise
         delete_parts(self._store, prefix)
 
-    def _download_rest(self, file: TaskFile, prefix: str, offset: int) -> None:
+    def _download_rest(self, file: TaskFile, prefix: str, offset: int) -> int:
+        """Store parts from `offset` on, and return where they end."""
         buffer = bytearray()
         try:
             for piece in self._transfers.download(file.url, file.size, offset):
@@ -61,3 +67,4 @@ class Downloads:
         finally:
             if buffer:
                 self._store.put_once(part_key(prefix, offset), bytes(buffer))
+        return offset + len(buffer)

@@ -110,6 +110,8 @@ COUNTS_UPDATES = {
     *(f"s3:{action} programs/*" if "List" in action else f"s3:{action}/programs/*" for action in PROGRAMS),
     *(f"s3:{action} ${{RunsBucket.Arn}}/{UPDATES}" for action in ("GetObject", "GetObjectVersion", "PutObject")),
     f"s3:ListBucket ${{RunsBucket.Arn}} {UPDATES}",
+    *(f"s3:{action} ${{RunsBucket.Arn}}/uploads/*" for action in ("GetObject", "PutObject", "DeleteObjectVersion")),
+    *(f"s3:{action} ${{RunsBucket.Arn}} uploads/*" for action in ("ListBucket", "ListBucketVersions")),
     *ANSWERS,
     *(f"dynamodb:{action} ${{LedgerTable.Arn}} OPEN#*" for action in ("GetItem", "UpdateItem")),
     *(f"dynamodb:{action} ${{LedgerTable.Arn}} TICKETS#*" for action in ("GetItem", "PutItem")),
@@ -211,9 +213,10 @@ GRANTS = {
             for rows in ("CHECK-INS#*", "TICKETS#*")
         ),
         *(f"dynamodb:{action} ${{LedgerTable.Arn}} PERSON#*" for action in ("PutItem", "Query")),
+        *rows("Query", "TICKETS#*"),
         *rows("PutItem Query", "POLLERS"),
     },
-    "AddHeartbeat": {*ANSWERS, *(f"dynamodb:GetItem ${{LedgerTable.Arn}} {rows}" for rows in ("OPEN#*", "TICKETS#*"))},
+    "AddHeartbeat": ANSWERS | rows("GetItem UpdateItem", "OPEN#*", "TICKETS#*"),
     # It signs URLs for uploads, but cannot make an update count in a sealed round.
     "AddUpdate": {*COUNTS_UPDATES, *reads("Runs", TALLIES), f"s3:PutObject ${{RunsBucket.Arn}}/{TALLIES}"},
     "EnrolDevice": rows("GetItem PutItem", "ENROLMENTS", "DEVICES", "SITES", "NEWEST-CODES")

@@ -38,7 +38,10 @@ def test_a_function_is_set_as_its_route_needs(aws: Assembly, route: str) -> None
     properties = aws.resources(EDGE, "AWS::Lambda::Function")[f"{route}Function"]["Properties"]
     reads_pictures, result = ROUTES[route]
     # The function answers before API Gateway gives up, and after its own requests have timed out.
-    assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
+    if route in ("AddUpdate", "AddSiteAnswer"):  # except to join a large update, whose sender asks again
+        assert properties["Timeout"] == limits.LAMBDA_TIMEOUT_SECONDS
+    else:
+        assert limits.DETECTION_SECONDS < properties["Timeout"] < limits.HTTP_API_TIMEOUT_SECONDS
     plain = WITH_SIGNATURES if route in CHECKS_SIGNATURES else PLAIN
     plain = [*WITH_ACCOUNTING, "${LayersRuntime}"] if route == "PlanRun" else plain
     assert sorted(map(text, properties["Layers"])) == (WITH_PICTURES if reads_pictures else plain)

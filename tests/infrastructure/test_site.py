@@ -93,10 +93,11 @@ def test_the_courier_has_nothing_on_the_data_or_on_the_notes_about_them(sites: A
     assert grants(role(sites, stack, f"{COURIER}Role")) == {
         *on_objects("GetObject", "identity/*", "inbox/*", "outbox/*", "audit/*"),
         *on_objects("PutObject", "identity/*", "inbox/*", "audit/*"),
-        *on_objects("AbortMultipartUpload", "inbox/*/files/*"),
-        *on_objects("DeleteObjectVersion", "identity/*"),
+        *on_objects("AbortMultipartUpload", "inbox/*"),
+        *on_objects("DeleteObjectVersion", "identity/*", "inbox/parts/*"),
         *listing("identity/*", "inbox/*", "outbox/*", "audit/*", "control/*"),
         f"s3:ListBucketVersions {OWN} identity/*",
+        f"s3:ListBucketVersions {OWN} inbox/parts/*",
         *of_any_function(COURIER),
     }
 

@@ -496,6 +496,7 @@ def answer_as_the_site(watched: Watched, run: str) -> None:
     result = SiteResult(tally=encoded(np.zeros(tally_size(CENTRED), np.int64)))
     answer = SiteAnswer(run_id=run, ticket=ticket.ticket, result=result)
     if ticket.terms.work == "train":
+        rounds.runs.put_once(keys.update_parts(run, ticket.terms.round, SITE) + "0", b"an abandoned part")
         update = update_of(ticket.training, CENTRED.weights)
         sent = {"offer": offer_of(ticket.training, update), "update": base64.b64encode(update).decode()}
         answer = answer.model_copy(update=sent)
@@ -531,6 +532,20 @@ def play_in_company(watched: Watched, patch: pytest.MonkeyPatch) -> None:
         with watched.calls.of(state):
             step()
     patch.setattr(S3ObjectStore, "get", missed)
+    twice(
+        watched,
+        "PublishModel",
+        partial(publish_model, watched.stores, PublishModelRequest(run_id="with-sites"), clock=watched.clock),
+    )
+    found = S3ObjectStore.find
+    patch.setattr(
+        S3ObjectStore,
+        "find",
+        lambda store, key, **version: None if key == keys.global_model(RUN, 0) else found(store, key, **version),
+    )
+    with watched.calls.of("StartRun"):
+        watched.start(**GIVEN)
+    patch.setattr(S3ObjectStore, "find", found)
 
 
 #: The record that shows a step that it has already run.

@@ -290,6 +290,11 @@ def of_the_api(statement: Statement) -> bool:
     of_a_route = short(statement.role) not in ("ServeVersionFunctionRole", "PromotionRole")
     # The site here is a server. One in an account gets a trial wake-up when it joins (tests/integration/sites).
     is_used = asked_for and WAKE_PREFIX not in statement.text
+    # Updates in parts and rounds that are full are in tests/integration/devices/test_bad_links.py, and in sites/test_large_model.py.
+    is_used &= keys.UPLOADS_PREFIX not in statement.text or "updates/" in statement.text
+    is_used &= not (
+        statement.actions == ("dynamodb:Query",) and "GetNextTask" in statement.role and "TICKETS" in statement.text
+    )
     return statement.role.startswith("EdgetrainEdge") and of_a_route and is_used
 
 

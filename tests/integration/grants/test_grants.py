@@ -15,9 +15,10 @@ from tests.helpers.cloud.session import say
 
 SAMPLE: Final = 3
 #: Permissions that other runs need (tests/infrastructure/test_steps_and_grants.py executes them): a resumed run with updates of
-#: devices, and the report of a run whose last round was not closed.
+#: devices, a round with abandoned parts of an upload, and the report of a run whose last round was not closed.
 OF_OTHER_RUNS: Final = [
     "InviteDevicesFunctionRole: states:SendTaskSuccess",
+    "SealRoundFunctionRole: s3:DeleteObjectVersion",
     "WriteReportFunctionRole: dynamodb:BatchGetItem",
     "WriteReportFunctionRole: dynamodb:Query",
 ]

@@ -135,3 +135,8 @@ def test_the_function_knows_the_sizes_from_its_environment(monkeypatch: pytest.M
     assert round_stores(NAMES | {"CLIENT_MEMORY_MB": "300", "SERVER_MEMORY_MB": "400"}).memory == FunctionMemory(
         300, 400
     )
+
+
+def test_an_update_that_s3_does_not_take_in_one_request_is_refused():
+    with pytest.raises(InvalidRunInput, match=r"has at least 6\.0 GB: expected at most 5\.4, which S3 takes"):
+        check(spec_of(1_000_000_000), secure_aggregation=True)

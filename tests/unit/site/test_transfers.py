@@ -8,7 +8,8 @@ from edgetrain import keys, limits
 from edgetrain.contracts import SiteStep
 from edgetrain.errors import ApiUnavailable, TransferUnfinished, WorkRefused
 from edgetrain.owner import layout, rules
-from edgetrain.stores.parts import part_key
+from edgetrain.sdk.data.erasure.updates import delete_updates, has_updates
+from edgetrain.stores.parts import delete_parts, part_key
 from tests.helpers.rounds.federation import RUN
 from tests.helpers.sites.operator import Operator, PlayedSite
 
@@ -58,12 +59,12 @@ def north(operator: Operator, link: Link) -> PlayedSite:
     return operator.sites["north"]
 
 
-def invoke_until_done(site: PlayedSite, **step):
-    """Return a step's reply, and how many cold invocations of two seconds it has needed."""
+def invoke_until_done(site: PlayedSite, seconds: float, **step):
+    """Return a step's reply, and how many cold invocations of these seconds it has needed."""
     for count in range(1, 50):
         site.restart()
         try:
-            return site.courier.serve(SiteStep(policy=site.policy, **step), site.operator.now + 2), count
+            return site.courier.serve(SiteStep(policy=site.policy, **step), site.operator.now + seconds), count
         except TransferUnfinished:
             continue
     raise AssertionError("the transfer makes no progress")
@@ -74,9 +75,9 @@ def update_of(operator: Operator) -> bytes:
 
 
 def test_each_byte_is_moved_once_in_several_invocations(operator: Operator, north: PlayedSite, link: Link):
-    asked, downloads = invoke_until_done(north, step="ask", run_id=RUN)
+    asked, downloads = invoke_until_done(north, 2, step="ask", run_id=RUN)
     north.worker.work(north.policy, asked.attempt)
-    _, uploads = invoke_until_done(north, step="send", attempt=asked.attempt)
+    _, uploads = invoke_until_done(north, 8, step="send", attempt=asked.attempt)
     assert min(downloads, uploads) > 1
     assert link.moved == {"down": len(operator.runs.get(keys.global_model(RUN, 0))), "up": len(update_of(operator))}
     assert [*north.store.keys(layout.PARTS), *operator.runs.keys(keys.UPLOADS_PREFIX)] == []
@@ -135,3 +136,36 @@ def test_a_file_that_a_courier_cannot_check_in_time_is_refused(north: PlayedSite
     rules.check_sizes(north.policy, [14_000_000_000])
     with pytest.raises(WorkRefused, match=r"has 21\.0 GB: a site in an AWS account receives files of at most 20 GB"):
         rules.check_sizes(north.policy, [5, 21_000_000_000])
+
+
+def test_giving_up_old_work_leaves_the_next_round_alone(operator: Operator, north: PlayedSite):
+    attempt = north.courier.ask(north.policy, RUN).attempt
+    north.run()
+    operator.finish()
+    operator.open(2)
+    north.courier.serve(SiteStep(step="fail", policy=north.policy, attempt=attempt))
+    assert operator.outcome("north").result is None
+
+
+def test_a_download_whose_parts_other_work_has_taken_continues(operator: Operator, north: PlayedSite, monkeypatch):
+    pieces, taken = operator.pieces, []
+
+    def take_parts(url, start=0):
+        if not taken and list(north.store.keys(layout.PARTS)):
+            taken.append(delete_parts(north.store, layout.PARTS))
+        return pieces(url, start)
+
+    monkeypatch.setattr(limits, "TRANSFER_PART_BYTES", 32)
+    monkeypatch.setattr(operator, "pieces", take_parts)
+    with pytest.raises(TransferUnfinished, match="other work"):
+        north.run()
+    north.run()
+    assert operator.outcome("north").result.refusal is None
+
+
+def test_an_erasure_finds_a_clients_abandoned_parts(operator: Operator):
+    own, other = (part_key(keys.update_parts(RUN, 1, name), 0) for name in ("north", "northern"))
+    for key in (own, other):
+        operator.runs.put_once(key, b"left")
+    assert (has_updates(operator.runs, RUN, "north"), delete_updates(operator.runs, RUN, "north", 0)) == (True, 1)
+    assert list(operator.runs.keys(keys.UPLOADS_PREFIX)) == [other]

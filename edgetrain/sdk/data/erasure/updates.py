@@ -2,7 +2,7 @@
 
 from edgetrain import keys
 from edgetrain.contracts import Deletion, SealedRound
-from edgetrain.stores.base import ObjectStore, find_record
+from edgetrain.stores.base import ObjectStore, StoredVersion, find_record
 from edgetrain.stores.deletions import RoundContent, content_of, delete_content
 
 
@@ -18,14 +18,21 @@ def _find_updates(runs: ObjectStore, run_id: str, client: str) -> dict[int, Roun
     return found
 
 
+def _find_parts(runs: ObjectStore, run_id: str, client: str) -> list[StoredVersion]:
+    """Return the parts of uploads that the client has not finished."""
+    return [part for part in runs.versions(f"{keys.UPLOADS_PREFIX}{run_id}/") if part.key.split("/")[-2] == client]
+
+
 def has_updates(runs: ObjectStore, run_id: str, client: str) -> bool:
     """Return whether anything of the client is left in a run."""
-    return bool(_find_updates(runs, run_id, client))
+    return bool(_find_updates(runs, run_id, client) or _find_parts(runs, run_id, client))
 
 
 def delete_updates(runs: ObjectStore, run_id: str, client: str, now: float) -> int:
     """Delete what is left of the client in a run. Returns the number of objects."""
-    deleted = 0
+    parts = _find_parts(runs, run_id, client)
+    runs.delete(parts)
+    deleted = len(parts)
     for number, content in _find_updates(runs, run_id, client).items():
         delete_content(runs, run_id, Deletion(round=number, client=client, deleted_at=now), content)
         deleted += len({version.key for version in (*content.updates, *content.sums)})
