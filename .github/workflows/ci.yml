@@ -42,6 +42,7 @@ jobs:
           - walkthrough-demos
           - walkthrough-the_loop
           - walkthrough-fine_tuning
+          - walkthrough-pytorch_tools
           - walkthrough-trainer_examples
           - walkthrough-wheel
           - walkthrough-aws

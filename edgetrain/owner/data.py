@@ -1,6 +1,7 @@
 """Read the files of a site or a device with its owner's settings, and name the options of `open_folder` as such settings."""
 
 from collections.abc import Mapping
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
@@ -88,7 +89,7 @@ def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) 
     with for_the_owner(as_setting):
         opened = folder_of(folder, options, client)
         if opened.format(described_task(spec)) == "csv":
-            _check_no_parquet(opened)
+            _check_parquet(opened)
     return examples_in(opened, spec, options, as_setting)
 
 
@@ -138,21 +139,24 @@ def _check_settings(chosen: FormatName, options: SiteData) -> None:
             raise DataFileInvalid(f"{name} is set, but data in the format {chosen} have no such setting: remove it")
 
 
-def _check_no_parquet(folder: Folder) -> None:
-    """Refuse Parquet files, whose reader is too large for a site's function."""
-    for path in folder.files:
+def _check_parquet(folder: Folder) -> None:
+    """Refuse Parquet files if their reader is missing. It is too large for a site's function."""
+    for path in () if find_spec("pyarrow") else folder.files:
         if path.suffix.lower() in ENDINGS:
             with path.open("rb") as opened:
                 if opened.read(len(PARQUET)) == PARQUET:
-                    raise DataFileInvalid(f"{path} is a Parquet file, which a site cannot read: save the table as CSV")
+                    raise DataFileInvalid(
+                        f"{path} is a Parquet file, which needs pyarrow: on a server or a device run `pip install pyarrow`; "
+                        'in an AWS account set instance_type and requirements = ["pyarrow"] in the policy; or save the table as CSV'
+                    )
 
 
 def tables_of(path: Path, options: SiteData, client: str) -> Tables:
     """Return the tables below a folder.
 
     Raises:
-        DataFileInvalid: there is none, or one is a Parquet file.
+        DataFileInvalid: there is none, or one is a Parquet file that cannot be read here.
     """
     folder = folder_of(path, options, client)
-    _check_no_parquet(folder)
+    _check_parquet(folder)
     return folder.tables

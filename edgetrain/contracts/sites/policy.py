@@ -97,7 +97,7 @@ class SitePolicy(Contract):
     requirements: tuple[Annotated[str, Field(pattern=r"^[^\r\n]+$")], ...] = Field(
         default=(),
         exclude_if=lambda lines: not lines,
-        description="Further packages of the jobs' image, for a task's own trainer: the lines of a requirements file of pip.",
+        description="Further packages of the jobs' image, for a trainer or for Parquet: the lines of a requirements file of pip.",
     )
     peers: dict[Identifier, PeerKey] = Field(
         default={},

@@ -26,6 +26,13 @@ from edgetrain.support.module_finders import TaskFinder
 from edgetrain.support.pieces import pieces_of, verified
 from edgetrain.text.python_sources import digest_of, entry_of, files_of
 
+#: The main file under its module's name, for a process that does not have it in memory.
+CHILDS_MAIN: Final = """from edgetrain.runtime.trainers.calls import seeded as _seeded
+__file__ = {file!r}
+with _seeded(0), open(__file__, "rb") as _source:
+    exec(compile(_source.read(), __file__, "exec"))
+"""
+
 
 @dataclass(frozen=True)
 class Code:
@@ -142,10 +149,30 @@ class Code:
         _FINDER.files, _FINDER.folder = self.files, self.folder()
         # For code that puts its folder on `sys.path`: Python's own finder would hide those modules from `make_latest`.
         sys.path_importer_cache[str(_FINDER.folder)] = cast("Any", _FINDER)
-        spec = _FINDER.spec_of(f"edgetrain_trainer_{self.sha256[:12]}", self.main)
+        spec = _FINDER.spec_of(self._module_name, self.main)
         module = sys.modules[spec.name] = module_from_spec(spec)
         cast("_Loader", spec.loader).exec_module(module)
         return module
+
+    @property
+    def _module_name(self) -> str:
+        return f"edgetrain_trainer_{self.sha256[:12]}"
+
+    @cached_property
+    def _for_children(self) -> OwnFolder:
+        return OwnFolder(self.delivery.folder)
+
+    @contextmanager
+    def importable_by_children(self) -> Iterator[None]:
+        """Let processes that the block starts without a fork import the code's modules. They inherit only `sys.path`."""
+        source = CHILDS_MAIN.format(file=str(self._own.path / self.main)).encode()
+        self._for_children.fill([f"{self._module_name}.py"], lambda _: [source])
+        folders = [str(self._own.path), str(self._for_children.path)]
+        sys.path += folders
+        try:
+            yield
+        finally:
+            sys.path[:] = [folder for folder in sys.path if folder not in folders]
 
     @contextmanager
     def before_originals(self) -> Iterator[None]:

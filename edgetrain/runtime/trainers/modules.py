@@ -8,6 +8,7 @@ import multiprocessing
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from importlib.machinery import ModuleSpec
 from itertools import count
 from pathlib import Path
 from types import ModuleType
@@ -30,7 +31,7 @@ def anew(code: Code) -> Iterator[ModuleType]:
     """
     paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path for path in code.files}
     earlier, main = _take_modules(code, paths), None
-    with _garbage_collected(), code.before_originals(), _forking():
+    with _garbage_collected(), code.before_originals(), code.importable_by_children(), _starting_processes():
         try:
             with seeded(0):
                 main = code.run()
@@ -64,13 +65,18 @@ def _has_source(module: ModuleType, source: bytes) -> bool:
 
 
 @contextmanager
-def _forking() -> Iterator[None]:
-    """Let the block start its processes, such as a data loader's workers, by a fork. No others could import the modules."""
-    before = multiprocessing.get_start_method(allow_none=True)
+def _starting_processes() -> Iterator[None]:
+    """Start the block's processes by a fork, which is quickest, unless it chooses another way.
+
+    Then they do not run this program's main module again: a user's script may have no `__main__` guard.
+    """
+    before, main = multiprocessing.get_start_method(allow_none=True), sys.modules["__main__"]
+    spec, main.__spec__ = getattr(main, "__spec__", None), ModuleSpec("__main__", None)
     multiprocessing.set_start_method("fork", force=True)
     try:
         yield
     finally:
+        main.__spec__ = spec
         multiprocessing.set_start_method(before, force=True)
 
 

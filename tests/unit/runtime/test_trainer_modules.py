@@ -122,3 +122,29 @@ def train(weights, data):
     models.clear()
     client.train()
     assert [model() for model in models] == [None, None]
+
+
+SPAWNING = """import multiprocessing
+import helper
+DRAWN = np.random.random()
+def add_own(queue):
+    queue.put(DRAWN)
+def train(weights, data):
+    context = multiprocessing.get_context("spawn")
+    queue, total = context.SimpleQueue(), -DRAWN
+    for target in (helper.add_two, add_own):
+        (worker := context.Process(target=target, args=(queue,))).start()
+        worker.join()
+        assert worker.exitcode == 0
+        total += queue.get()
+    return {"mean": np.array([total])}
+"""
+
+
+@pytest.mark.slow
+def test_a_spawned_process_finds_the_code_with_the_same_seed(tmp_path: Path):
+    (tmp_path / "helper.py").write_text("def add_two(queue):\n    queue.put(2)\n")
+    client, path, main = Client(tmp_path, SPAWNING), list(sys.path), sys.modules["__main__"].__spec__
+    (tmp_path / "helper.py").unlink()
+    assert client.train() == 2
+    assert (sys.path, sys.modules["__main__"].__spec__) == (path, main)

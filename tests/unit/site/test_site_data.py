@@ -5,6 +5,7 @@ import shutil
 from functools import partial
 
 import numpy as np
+import pandas as pd
 import pytest
 from PIL import Image
 from pydantic import ValidationError
@@ -274,13 +275,24 @@ def test_a_test_set_may_have_no_rows(tmp_path, rows, share):
         (
             {"a.parquet": b"PAR1...."},
             {},
-            "a.parquet is a Parquet file, which a site cannot read: save the table as CSV",
+            "a.parquet is not a valid Parquet file",
         ),
     ],
 )
 def test_bad_data_are_refused_with_the_remedy(tmp_path, files, options, message):
     with pytest.raises(DataFileInvalid, match=message):
         read_examples(box_sets.write_files(tmp_path, files), spec_of(ROWS), "north", SiteData(**options))
+
+
+def test_parquet_gives_the_examples_of_csv_where_pyarrow_is_installed(tmp_path, monkeypatch):
+    text, packed = (box_sets.write_files(tmp_path / name, {"a.csv": named(30)}) for name in ("text", "packed"))
+    pd.read_csv(packed / "a.csv").to_parquet(packed / "a.parquet")
+    (packed / "a.csv").unlink()
+    wanted, read = (read_examples(folder, spec_of(ROWS), "north", SiteData()) for folder in (text, packed))
+    assert_same(read, ({"x": wanted.x, **wanted.y}, {"x": wanted.test_x, **wanted.test_y}))
+    monkeypatch.setattr("edgetrain.owner.data.find_spec", lambda _: None)
+    with pytest.raises(DataFileInvalid, match=r"a\.parquet is a Parquet file, which needs pyarrow: .* requirements"):
+        read_examples(packed, spec_of(ROWS), "north", SiteData())
 
 
 def test_pictures_need_classes_and_a_detector_needs_boxes(tmp_path):
