@@ -6,6 +6,7 @@ from typing import Final
 from edgetrain.checks.combinations import SHARED_MOMENTS, Draft, check_combinations, has_room_for, name_of
 from edgetrain.checks.trainers import check_corrections, check_optimizer
 from edgetrain.contracts import CUSTOM_STRATEGY, WITH_CLIENT_SIDE, ClientHalf, ClientSettings, RunInput, TaskSpec
+from edgetrain.contracts.tunable import convert_values
 from edgetrain.errors import InvalidRunInput, StrategyInvalid
 from edgetrain.federated.privacy.example_settings import with_example_privacy
 
@@ -21,6 +22,12 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
         StrategyInvalid: the user's strategy cannot be used.
     """
     client = merged_settings(run_input, spec.client)
+    if client.tunable:
+        try:
+            values = convert_values(client.tunable, {} if spec.trainer is None else spec.trainer.tunable)
+        except ValueError as error:
+            raise InvalidRunInput(f"client.tunable: {error}") from error
+        client = client.model_copy(update={"tunable": values})
     for name in ("mirror", "views"):
         if getattr(client, name) and spec.kind != "detection":
             raise InvalidRunInput(

@@ -135,6 +135,16 @@ class OtherRunOptions(TypedDict, total=False):
         ),
     ]
     clip_norm: Annotated[float | None, _of_clients("clip_norm", "Maximum norm of the gradient in a training step.")]
+    set: Annotated[
+        list[str] | Mapping[str, bool | int | float | str] | None,
+        Option(
+            CLIENTS,
+            "Change a setting that the task's own trainer declares (docs/own_trainer.md); it can be repeated. In Python it is a dict.",
+            "the trainer's defaults",
+            metavar="NAME=VALUE",
+            field="client.tunable",
+        ),
+    ]
     local_layers: Annotated[
         str | Sequence[str] | None,
         Option(

@@ -15,7 +15,7 @@ def check_trainer_settings(run_input: RunInput, spec: TaskSpec) -> None:
     """
     if spec.trainer is None:
         return
-    for setting, value in run_input.client.model_dump(exclude_none=True).items():
+    for setting, value in run_input.client.model_dump(exclude_none=True, exclude={"tunable"}).items():
         is_stated = spec.trainer.uses_sgd and (setting, value) == ("optimizer", "sgd")
         # They determine the steps that `dp_sgd` has.
         is_stated |= run_input.example_privacy is not None and setting in ("epochs", "steps")

@@ -20,6 +20,7 @@ from edgetrain.contracts.run_input import RunInput
 from edgetrain.contracts.sites.answers import SiteOutcome
 from edgetrain.contracts.sites.run_needs import SiteNeeds
 from edgetrain.contracts.tasks import ClientData, ClientSettings, RunDefaults
+from edgetrain.contracts.tunable import OwnFigures
 from edgetrain.errors import UpdateRefused
 
 REFUSAL_CHARACTERS: Final = 1000
@@ -230,6 +231,7 @@ class Receipt(Contract):
     size: int = Field(ge=0)
     num_examples: int
     loss: float | None = None
+    train_metrics: OwnFigures | None = optional()
     seconds: float | None = None
     kind: ClientKind = "lambda"
     #: True for a device that has test examples, and shares their tally.
@@ -347,6 +349,7 @@ class ClosedRound(Contract):
     refused: tuple[Refusal, ...]
     examples: int
     train_loss: float | None
+    train_metrics: OwnFigures | None = optional()
     started_at: float
     closed_at: float
     state: tuple[StatePointer, ...] = ()

@@ -23,6 +23,7 @@ from edgetrain.contracts.tasks import (
     Schedule,
     TaskSpec,
 )
+from edgetrain.contracts.tunable import OwnValues
 from edgetrain.errors import UpdateNormExceeded, UpdateNotFinite, UpdateOutOfBounds
 
 #: The user pool's group of people who may start and stop runs through the API.
@@ -183,6 +184,7 @@ class ClientOverrides(OptimizerSettings):
     mirror: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
     views: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
     shared_moments: bool | None = Field(default=None, exclude_if=lambda wanted: wanted is None)
+    tunable: OwnValues | None = Field(default=None, exclude_if=lambda values: values is None)
 
     @model_validator(mode="after")
     def _one_length(self, info: ValidationInfo) -> Self:

@@ -13,6 +13,7 @@ from edgetrain.contracts.plans import PlanStep, with_plan_stowed, with_plan_unpa
 from edgetrain.contracts.privacy.examples import SMALLEST, ExamplePrivacy
 from edgetrain.contracts.privacy.uses import TaskOrigin
 from edgetrain.contracts.trainers import TrainerSpec
+from edgetrain.contracts.tunable import OwnValues
 
 Settings = TypeVar("Settings", bound=BaseModel)
 
@@ -159,6 +160,7 @@ class ClientSettings(OptimizerSettings):
     strategy: ClientHalf | None = optional(
         "The client side of the run's strategy. A task cannot set it (docs/strategies.md)."
     )
+    tunable: OwnValues | None = optional("Values of the settings that a trainer declares (docs/own_trainer.md).")
 
     @property
     def further(self) -> Mapping[str, GroupShape]:
@@ -200,7 +202,8 @@ class ClientSettings(OptimizerSettings):
             removed["steps"] = None
         if given.keys() & {"epochs", "steps", "batch_size"}:
             removed["full_batch"] = False
-        return self.model_copy(update={**removed, **given})
+        own_values = {"tunable": {**(self.tunable or {}), **given["tunable"]} or None} if "tunable" in given else {}
+        return self.model_copy(update={**removed, **given, **own_values})
 
     @property
     def of_optimizer(self) -> dict[str, float]:

@@ -11,6 +11,7 @@ from edgetrain.contracts.records import ClientKind, Receipt, Refusal
 from edgetrain.contracts.sites.answers import Tally
 from edgetrain.contracts.tasks import TensorSpec
 from edgetrain.contracts.terms import RoundTerms
+from edgetrain.contracts.tunable import OwnFigures
 
 #: 256 random bits, in base64url without padding.
 TicketId = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{43}$")]
@@ -174,6 +175,7 @@ class UpdateOffer(Contract):
     size: int = Field(ge=1)
     sha256: Sha256
     loss: float | None = Field(default=None, description="Mean loss over all training steps.")
+    train_metrics: OwnFigures | None = optional("The figures that a trainer declares. They are shared as the loss is.")
     seconds: float | None = Field(default=None, ge=0, description="Duration of the training.")
     can_measure: bool = Field(
         default=False,

@@ -5,6 +5,7 @@ from typing import Final
 from pydantic import Field
 
 from edgetrain.contracts.base import Contract, Sha256
+from edgetrain.contracts.tunable import OwnName, Tunable
 
 #: Client settings that `train` can take as they are.
 PLAIN_SETTINGS: Final = (
@@ -71,6 +72,9 @@ class TrainerSpec(Contract):
     frozen: FrozenPart | None = Field(default=None, exclude_if=lambda frozen: frozen is None)
     #: Whether the code loads its data itself, as a `ClientApp` does, so that only its results have their number.
     counts: bool = Field(default=False, exclude_if=lambda counts: not counts)
+    #: Its own settings, whose defaults are in the task's client settings; and the figures that its `train` reports.
+    tunable: dict[OwnName, Tunable] = Field(default_factory=dict, exclude_if=lambda tunable: not tunable)
+    train_metrics: tuple[OwnName, ...] = Field(default=(), exclude_if=lambda names: not names)
 
     @property
     def has_own_order(self) -> bool:

@@ -347,6 +347,7 @@ class Trainer:
             size=output.update.size,
             sha256=output.update.sha256,
             loss=done.loss,
+            train_metrics=output.update.train_metrics,
             seconds=round(done.seconds, 3) if is_timed else None,
             can_measure=can_measure,
             tally=output.result.tally,

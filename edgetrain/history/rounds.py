@@ -46,6 +46,8 @@ class RoundSummary:
     refused: tuple[Refusal, ...] = ()
     examples: int = 0
     train_loss: float | None = None
+    #: The means of a trainer's own figures.
+    train_metrics: Mapping[str, float] = field(default_factory=dict)
     #: Empty until its model is evaluated.
     metrics: Mapping[str, float] = field(default_factory=dict)
     spread: Mapping[str, MetricSpread] = field(default_factory=dict)
@@ -83,6 +85,7 @@ def summary_of(
         refused=closed.refused,
         examples=closed.examples,
         train_loss=closed.train_loss,
+        train_metrics=closed.train_metrics or {},
         metrics=next((record.metrics for record in measured if record.metrics), {}),
         spread=next((record.spread for record in measured if record.spread), {}),
         personal_spread=next((record.personal_spread for record in measured if record.personal_spread), {}),

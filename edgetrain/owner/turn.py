@@ -168,8 +168,9 @@ class Turns:
             update = empty_update(program.spec, assignment, state)
             note(f"The update is zeros with noise, because the training failed: {error}")
         own.keep(model.terms.round, update)
-        loss = update.loss if "loss" in allowed.shares else None
-        sent = sent_update(update.body, assignment.reported(update.num_examples), loss)
+        sent = sent_update(update.body, assignment.reported(update.num_examples), None)
+        if "loss" in allowed.shares:
+            sent = sent.model_copy(update={"loss": update.loss, "train_metrics": update.train_metrics})
         trained = update.num_examples if program.spec.counts_own_data else choices.examples
         return Done(SiteOutput(result=result, update=sent), update.body, update.state, trained, tested)
 

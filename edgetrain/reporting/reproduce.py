@@ -41,6 +41,8 @@ def federate_command(run_input: RunInput, defaults: RunDefaults | None = None) -
     for name, value in typed.items():
         if name in OPTIONS and value is not False:
             words += [OPTIONS[name]] if value is True else [OPTIONS[name], _word(value)]
+        elif name.startswith("client.tunable."):
+            words += ["--set", f"{name.rpartition('.')[2]}={value}"]
         elif name == "target.metric":
             words += ["--target", f"{value}={exact(typed['target.value'])}"]
         elif name != "target.value":

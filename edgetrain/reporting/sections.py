@@ -44,6 +44,8 @@ def learning(facts: RunFacts) -> Markup:
     ]
     if facts.last is not None or any(round_.train_loss is not None for round_ in rounds):
         charts.append(draw(_loss_chart(rounds, _test_data(facts), means), "chart-loss"))
+    figures = dict.fromkeys(name for round_ in rounds for name in round_.train_metrics)
+    charts += [draw(_figure_chart(name, rounds), f"chart-own-{index}") for index, name in enumerate(figures)]
     headings = [heading_of(name, means) for name in (*metrics, "loss")]
     columns = ["round", *headings, "training loss", "clients", "refused", "examples", "rate", "seconds"]
     rows = [_round_row(round_, metrics) for round_ in thinned(rounds, MOST_ROUNDS)]
@@ -108,6 +110,17 @@ def _metric_chart(name: str, rounds: Sequence[RoundFacts], test_data: str, means
         description=f"{name} of the global model on {test_data} after each round. {_course(points, name)}",
         lines=[Line("test set", points), *([Line("constant box", constant)] if constant and name == "ap50" else [])],
         percent=metric_of(name).is_share,
+    )
+
+
+def _figure_chart(name: str, rounds: Sequence[RoundFacts]) -> Chart:
+    """Describe the chart of one of a trainer's own figures."""
+    points = [(round_.number, round_.train_metrics[name]) for round_ in rounds if name in round_.train_metrics]
+    return Chart(
+        title=f"{name}, during training",
+        description=f"Mean of {name} over each round's clients. It is {numbers.plain(points[-1][1])} in round {points[-1][0]}.",
+        lines=[Line("clients", points)],
+        percent=False,
     )
 
 

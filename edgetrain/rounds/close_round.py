@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -137,6 +138,7 @@ def made_from(cohort: Cohort, accepted: Sequence[Receipt], refused: tuple[Refusa
         "refused": refused,
         "examples": sum(receipt.num_examples for receipt in accepted),
         "train_loss": mean_loss(accepted),
+        "train_metrics": mean_train_metrics(accepted),
         "started_at": cohort.started_at,
     }
 
@@ -220,10 +222,21 @@ def _last_state(
 
 def mean_loss(receipts: Sequence[Receipt]) -> float | None:
     """Return the mean of the clients' own training losses, weighted by examples, or None if no receipt has a loss."""
-    losses = [(receipt.num_examples, receipt.loss) for receipt in receipts if receipt.loss is not None]
-    if not losses:
-        return None
-    return math.fsum(count * loss for count, loss in losses) / sum(count for count, _ in losses)
+    return _weighted_mean([(receipt.num_examples, receipt.loss) for receipt in receipts if receipt.loss is not None])
+
+
+def mean_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] | None:
+    """Return the same mean of each of a trainer's own figures, over the clients that have sent it; None if none has any."""
+    sent = defaultdict[str, list[tuple[int, float]]](list)
+    for receipt in receipts:
+        for name, value in (receipt.train_metrics or {}).items():
+            sent[name].append((receipt.num_examples, value))
+    return {name: _weighted_mean(sent[name]) for name in sorted(sent)} or None
+
+
+def _weighted_mean(values: Sequence[tuple[int, float]]) -> float | None:
+    total = sum(count for count, _ in values)
+    return math.fsum(count * value for count, value in values) / total if values else None
 
 
 def entry_of(receipt: Receipt) -> UpdateEntry:

@@ -213,6 +213,7 @@ def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
         size=stored.size,
         num_examples=update.num_examples,
         loss=update.loss,
+        train_metrics=update.train_metrics,
         seconds=seconds,
     )
     stores.state_table.put_receipt(receipt)

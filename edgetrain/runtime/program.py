@@ -53,6 +53,8 @@ class Outcome:
     notes: tuple[str, ...] = ()
     #: The number of examples, from a trainer that counts them itself.
     examples: int | None = None
+    #: The figures that a trainer declares.
+    train_metrics: dict[str, float] | None = None
 
 
 class TrainingProgram:

@@ -42,6 +42,8 @@ class TrainedUpdate:
     num_examples: int
     loss: float | None
     state: ClientState = field(default_factory=dict)
+    #: A trainer's own figures, from its first training. No run with noise receives them.
+    train_metrics: dict[str, float] | None = None
 
     @cached_property
     def body(self) -> bytes:
@@ -90,6 +92,7 @@ def make_update(
     """
     client, terms, own = assignment.client, assignment.terms, choices or OwnChoices(len(x))
     rng, examples = own.draws or assignment.draws(), own.examples
+    figures: list[dict[str, float] | None] = []
 
     def run(start: Tensors, settings: ClientSettings, adam: Adam | None, correction: Correction | None) -> Outcome:
         nonlocal examples
@@ -114,6 +117,9 @@ def make_update(
             raise UpdateLate(f"the round's deadline passed after {outcome.steps} training steps", client=client)
         if outcome.examples is not None:
             examples = own.accepted(outcome.examples)
+        figures.append(
+            outcome.train_metrics if terms.privacy is None and terms.settings.example_privacy is None else None
+        )
         is_noised = terms.privacy is not None and program.spec.trainer is not None
         for sentence in (*outcome.notes, *(_unchanged(start, outcome.weights) if is_noised else ())):
             note(sentence)
@@ -125,10 +131,12 @@ def make_update(
         done = run_client_side(client_side, program.spec, base, assignment, own.examples, state or {}, run)
         update = _encoded(program.spec, assignment, done.delta, examples, done.loss)
         # A user's strategy may reuse the arrays that it returns for the next client, so its file is copied.
-        return replace(update, file=update.body if code else update.file, state=done.state)
+        return replace(
+            update, file=update.body if code else update.file, state=done.state, train_metrics=next(iter(figures), None)
+        )
     outcome = run(base, terms.settings, None, None)
     delta = {name: np.subtract(outcome.weights[name], value, out=outcome.weights[name]) for name, value in base.items()}
-    return _encoded(program.spec, assignment, delta, examples, outcome.loss)
+    return replace(_encoded(program.spec, assignment, delta, examples, outcome.loss), train_metrics=figures[0])
 
 
 def _unchanged(start: Tensors, trained: Tensors) -> tuple[str, ...]:

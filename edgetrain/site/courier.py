@@ -266,6 +266,7 @@ class Courier:
                 size=sent.size,
                 sha256=sent.sha256,
                 loss=sent.loss,
+                train_metrics=sent.train_metrics,
             )
         answer = SiteAnswer(run_id=about.run_id, ticket=ticket, result=output.result, offer=offer)
         self._declare(policy)  # first, so that the operator knows what is left when the run ends

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from edgetrain.contracts import Contract, Invitation, InvitedTask, SiteData, SitePolicy, TaskPolicy
 from edgetrain.contracts.privacy.examples import LEAST_BUDGET, MOST_EXAMPLE_EPSILON
 from edgetrain.contracts.privacy.peers import PEER_KEY_PATTERN
+from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.keys import ID_PATTERN
 from edgetrain.site.plain_words import budget_words, keeper_words
@@ -173,6 +174,7 @@ def _trainer(task: InvitedTask, *, in_account: bool) -> list[str]:
     job = ["# It runs in a job: set instance_type, and its packages as requirements, above (docs/own_trainer.md)."]
     return [
         f"# This task is Python code, which gets the data. Read {trainer.file}, and check that `edgetrain tasks hash` prints this hash.",
+        *([f"# {json.dumps(describe_tunable(trainer.tunable))[1:-1]}."] if trainer.tunable else []),
         *(job if in_account else []),
         f'# trainers = ["{trainer.code}"]',
     ]

@@ -331,13 +331,17 @@ test("stops at the deadline", async () => {
   expect(failures()).toEqual(["update-late"]);
 });
 
-test("sends nothing after an abort during training", async () => {
+test("only hands its ticket back after an abort during training", async () => {
   train = (job, signal) => {
     queueMicrotask(() => leaving.abort());
     return endless(job, signal);
   };
   await takePart();
-  expect(requests.filter(({ what }) => what.startsWith("POST"))).toEqual([]);
+  await vi.waitFor(() =>
+    expect(requests.filter(({ what }) => what.startsWith("POST"))).toEqual([
+      { what: "POST /rounds/femnist%2Frun%2F1/heartbeat", body: '{"ticket":"ticket-1","has_stopped":true}' },
+    ]),
+  );
   expect(ended).toEqual([]);
 });
 

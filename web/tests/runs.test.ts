@@ -252,6 +252,11 @@ test("describes the progress over the rounds", async () => {
   );
   expect(rounds.map(spreadWords).slice(0, 2)).toEqual([null, "25.0\u00a0% to 75.0\u00a0%"]);
   expect(curvesOf([[]])).toEqual([]);
+  const own = rounds.map((one) => ({ ...one, train_metrics: one.round > 1 ? new Map([["dice", one.round]]) : null }));
+  expect(curvesOf([own]).at(-1)).toMatchObject({
+    metric: { title: "dice, during training" },
+    lines: [[2, 3].map((number) => ({ round: number, value: number }))],
+  });
   expect([kindsWords(rounds[0]?.updates ?? new Map()), kindsWords(new Map())]).toEqual([
     "8 imported clients, 1 browser",
     "none",

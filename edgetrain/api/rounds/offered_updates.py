@@ -56,6 +56,8 @@ def judge_update(
         update_format_of(opened).check(update, rules_of(opened, spec, opened.weights.sha256))
     except UpdateRefused as error:
         return Refusal.of(opened.run_id, opened.round, error, ticket.kind)
+    declared = () if spec.trainer is None or opened.privacy is not None else spec.trainer.train_metrics
+    figures = {name: value for name, value in (offer.train_metrics or {}).items() if name in declared}
     return Receipt(
         run_id=opened.run_id,
         round=opened.round,
@@ -66,6 +68,7 @@ def judge_update(
         size=stored.size,
         num_examples=offer.num_examples,
         loss=offer.loss if opened.privacy is None else None,  # a client of an earlier version sends one
+        train_metrics=figures or None,
         seconds=offer.seconds,
         kind=ticket.kind,
         can_measure=offer.can_measure,

@@ -145,6 +145,10 @@ class WatchedRound(Contract):
     spread: dict[str, Spread] = Field(
         description="Metrics over the clients' own test sets; empty if no client evaluates."
     )
+    train_metrics: dict[str, float] | None = Field(
+        default=None,
+        description="The figures that a trainer's `train` reports, as means over the clients that share them.",
+    )
     seconds: float = Field(description="Duration from the selection of clients to the evaluation.")
     is_private: bool = Field(
         default=False,

@@ -184,6 +184,7 @@ class WatchedRounds:
             updates=dict(summary.updates),
             refused=by_reason(summary.refused),
             metrics=dict(summary.metrics),
+            train_metrics=dict(summary.train_metrics) or None,
             client_means=means,
             reported=self._reported(run_id, summary.reported if summary.has_reported_metrics else None),
             shown=shown_of(summary.metrics, summary.metrics_deviation, means),

@@ -89,7 +89,10 @@ def show_entry(entry: "LogEntry") -> None:
         else f" {about.run_id}" + (f", round {about.round}" if about.work == "train" else f", {about.work}")
     )
     details = "; ".join(
-        filter(None, [_sent(record), _declared(record), record.reason, CHARGED.get(record.charged or "")])
+        filter(
+            None,
+            [_sent(record), _declared(record), *_own_values(record), record.reason, CHARGED.get(record.charged or "")],
+        )
     )
     console.result(f"{record.at[:19].replace('T', ' ')}  {record.event}{work}{': ' * bool(details)}{details}")
     for note in (*entry.notes, *([] if entry.comparison is None else [compared(entry.comparison)])):
@@ -115,6 +118,15 @@ def compared(comparison: "SiteComparison") -> str:
         else f" (alone, only {comparison.rounds_alone} of {comparison.rounds} rounds)"
     )
     return f"On this site's {comparison.examples:,} test examples: {'; '.join(pairs)}{short}."
+
+
+def _own_values(record: "AuditRecord") -> list[str]:
+    """Return the values of a trainer's own settings in this work, and its own figures that were sent."""
+    terms, update = record.about and record.about.training, record.output and record.output.update
+    values = {"settings": terms and terms.settings.tunable, "figures": update and update.train_metrics}
+    return [
+        f"{what} {', '.join(f'{name}={value}' for name, value in own.items())}" for what, own in values.items() if own
+    ]
 
 
 def _declared(record: "AuditRecord") -> str:

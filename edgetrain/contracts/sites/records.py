@@ -16,6 +16,7 @@ from edgetrain.contracts.sites.at_operator import SiteTerms
 from edgetrain.contracts.sites.policy import SitePolicy
 from edgetrain.contracts.terms import RoundTerms
 from edgetrain.contracts.tickets import StoredFile, TicketId
+from edgetrain.contracts.tunable import OwnFigures
 
 
 class ModelOrder(Contract):
@@ -55,6 +56,7 @@ class SentUpdate(Contract):
     size: int
     examples: int
     loss: float | None = optional()
+    train_metrics: OwnFigures | None = optional()
 
 
 class SiteOutput(Contract):

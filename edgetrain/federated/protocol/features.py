@@ -36,6 +36,8 @@ FIRST_PARAMETERS: Final = frozenset(
     {"epochs", "batch_size", "learning_rate", "momentum", "weight_decay", "clip_norm", "proximal_mu"}
     | {"batches", "correct", "sample_weight", "seed"}
 )
+#: The trainer declares figures of its own. For its own settings a round requires `tunable`.
+TRAIN_METRICS: Final = "train_metrics"
 #: The task has the metric `dice` or `iou`.
 DICE: Final = "dice"
 #: The client measures models if a run asks. No round requires it, and a device names it only if its owner shares metrics.
@@ -48,6 +50,7 @@ FEATURES: Final = frozenset(
         TRAINER,
         TRAINER_2,
         DICE,
+        TRAIN_METRICS,
         *ClientSettings.model_fields,
         *get_args(OptimizerName),
         *get_args(UpdateFormatName),
@@ -72,6 +75,7 @@ def program_features(spec: TaskSpec) -> tuple[str, ...]:
         trainer.model_dump().keys() <= FIRST_OF_TRAINERS and set(trainer.takes) <= FIRST_PARAMETERS
     )
     needed = {TRAINER_2: not is_known, DICE: not OVERLAPS.keys().isdisjoint(spec.metrics)}
+    needed[TRAIN_METRICS] = trainer is not None and bool(trainer.train_metrics)
     return tuple(name for name, is_needed in needed.items() if is_needed)
 
 

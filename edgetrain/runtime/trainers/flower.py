@@ -8,7 +8,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
-from edgetrain.contracts.trainers import EXAMPLES, PARAMETERS
+from edgetrain.contracts.trainers import DP_SGD, EXAMPLES, PARAMETERS
 from edgetrain.runtime.trainers.arrays import Array, like
 from edgetrain.runtime.trainers.calls import Misused
 from edgetrain.runtime.trainers.flower_apps import App, Node, is_client_app
@@ -60,9 +60,11 @@ def from_flower(
     of_evaluate = of_train if evaluate_config is None else Config("evaluate_config", evaluate_config)
     if is_client_app(client):
         given = file_beside_caller(run_config) if isinstance(run_config, str | Path) else run_config or {}
-        app = App(client, run_config_of(given), Config("overrides", overrides), node_config or {})
+        app = App(client, of_run := run_config_of(given), Config("overrides", overrides), node_config or {})
         train, evaluate = _of_app(app, initial, of_train, of_evaluate, names)
-        supplied = Supplied(own, _reader(evaluates=metrics is not None), given if isinstance(given, Path) else None)
+        supplied = Supplied(
+            own, _reader(evaluates=metrics is not None), given if isinstance(given, Path) else None, of_run
+        )
     elif metrics is None or (run_config, overrides, node_config) != (None, None, None):
         raise Misused(
             f"the client is a {type(client).__name__}: expected a ClientApp with run_config, overrides, node_config or metrics=None"
@@ -161,9 +163,9 @@ def _sign(function: Function, wrapped: Function, first: Sequence[Parameter], set
 
 
 def _report(metrics: Values) -> dict[str, Any]:
-    """Return the loss and the steps among the metrics of a training."""
+    """Return the metrics of a training, with its loss under that name."""
     loss = next(({"loss": metrics[name]} for name in LOSSES if name in metrics), {})
-    return loss | ({"steps": metrics["steps"]} if "steps" in metrics else {})
+    return {name: value for name, value in metrics.items() if name not in (EXAMPLES, DP_SGD)} | loss
 
 
 def _chosen(metrics: Values, names: Mapping[str, str], function: Function | None = None) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from edgetrain.contracts.trainers import EXAMPLES
+from edgetrain.contracts.trainers import EXAMPLES, PARAMETERS
 from edgetrain.runtime.own_data import Uncounted
 from edgetrain.runtime.trainers.arrays import Array
 from edgetrain.runtime.trainers.calls import Misused
@@ -60,7 +60,8 @@ class App:
             Misused: the app misses an entry of a configuration, keeps a state, or replies with an error or without its examples.
         """
         flower, node_id = self._flower, zlib.crc32(node.name.encode())
-        of_run = overridden(self._run_config, self.overrides.values(settings, self._run_config))
+        tuned = {name: value for name, value in settings.items() if name in self._run_config and name not in PARAMETERS}
+        of_run = overridden(self._run_config, self.overrides.values(settings, {**self._run_config, **tuned})) | tuned
         of_node = node_config_of(node.folder, node.number, node.count, self._node_config)
         sent = config.values(settings, of_run)
         keys = f"{OF_CLIENT_FN[kind]}ins.parameters", f"{OF_CLIENT_FN[kind]}ins.config"

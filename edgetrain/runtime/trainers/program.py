@@ -13,6 +13,7 @@ import numpy as np
 
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import DP_SGD, EXAMPLES, TrainerSpec
+from edgetrain.contracts.tunable import TRAIN_METRICS, convert_values
 from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, ProgramInvalid, TaskInvalid, TrainingFailed
 from edgetrain.federated.privacy.example_settings import uncovered
 from edgetrain.runtime.optimizers import Optimizer
@@ -24,12 +25,13 @@ from edgetrain.runtime.trainers.answers import pieces_of
 from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given, like
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.declarations import read_train_metrics, read_tunable
 from edgetrain.runtime.trainers.dp_sgd import DpSgd, call_train, check_declared
 from edgetrain.runtime.trainers.frozen_weights import FrozenWeights
 from edgetrain.runtime.trainers.modules import anew
 from edgetrain.runtime.trainers.parameters import Batches, Correct, plain_values
 from edgetrain.runtime.trainers.reading import SPLIT, describe, read_again, read_parameters
-from edgetrain.runtime.trainers.supplied import complete, examples_in
+from edgetrain.runtime.trainers.supplied import SUPPLIED, complete, examples_in
 from edgetrain.support.delivery import NO_FILES, Delivery
 
 #: Seeds are below this, which every framework accepts.
@@ -58,6 +60,9 @@ class TrainerProgram:
         # This also imports the packages, which may draw random numbers, before the first call.
         with self._module(ProgramInvalid) as module, blamed("its import", None, self._files, ProgramInvalid):
             self.reads_splits = trainer.reads and SPLIT in read_parameters(module.read)
+            # From the code, because an owner may have allowed only its hash, and not that of task.json.
+            self._tunable, self._train_metrics = read_tunable(module), read_train_metrics(module)
+            self._is_of_flower = hasattr(module.train, SUPPLIED)
 
     def read(self, folders: Mapping[str, Path], reader: Reader) -> list[OwnData]:
         """Call the user's `read` with the folder of each split. It gets the split only if it has this parameter.
@@ -117,21 +122,39 @@ class TrainerProgram:
             offered[SAMPLE_WEIGHT] = np.array(
                 y[SAMPLE_WEIGHT] if SAMPLE_WEIGHT in y else np.ones((len(x), *self.spec.steps)), np.float32
             )
+        try:
+            chosen = {name: offered[name] for name in takes} | convert_values(settings.tunable or {}, self._tunable)
+        except ValueError as error:
+            raise DataInvalid(f"the round's setting {error}") from error
         given = dict(arguments[0])  # the code may remove entries
         with self._calling("train", arguments, TrainingFailed, seed) as train:
-            returned, declared = call_train(lambda: train(**{name: offered[name] for name in takes}), settings)
+            returned, declared = call_train(lambda: train(**chosen), settings)
             examples = examples_in("train", returned[1], least=1) if self._trainer.counts else None
             trained, loss, steps = _parts_of(returned, self.spec.rate_advice)
             trained = self._frozen.removed(trained, given)
             weights = like("train", trained, {tensor.name: base[tensor.name] for tensor in self.spec.weights})
             steps = steps or correct.calls or batches.taken
-            notes: tuple[str, ...] = ()
+            figures, notes = self._read_figures(returned[1] if isinstance(returned, tuple) else {})
             if not batches.stopped:
-                notes = check_declared(declared, settings, takes)
+                notes += check_declared(declared, settings, takes)
                 _check_used(takes, batches, correct, mu, correction)
                 if self._trainer.uses_sgd and not steps:
                     raise Misused('uses_sgd is set, but the number of steps is unknown: return weights, {"steps": ...}')
-        return Outcome(weights, loss, steps, batches.stopped, notes, examples)
+        return Outcome(weights, loss, steps, batches.stopped, notes, examples, figures or None)
+
+    def _read_figures(self, report: Mapping[str, Any]) -> tuple[dict[str, float], tuple[str, ...]]:
+        """Return the declared figures in the report of `train`, and notes about those that are left out."""
+        figures, notes = {}, []
+        for name, value in report.items():
+            if name in self._train_metrics and math.isfinite(number := _number("train", name, value)):
+                figures[name] = number
+            elif name in self._train_metrics:
+                notes.append(f"train returns {name} as {value}, so that figure is left out")
+            elif name not in REPORTED and not self._is_of_flower:  # whose apps report what their own servers want
+                notes.append(
+                    f'train returns {name}, which is not sent: to record it, add {TRAIN_METRICS} = ["{name}"] to the file'
+                )
+        return figures, tuple(notes)
 
     def evaluate(self, weights: Mapping[str, Float32], x: Inputs, y: Mapping[str, Array]) -> dict[str, float]:
         """Call the user's `evaluate`, if it has one, and return its metrics, which may be NaN; and `EXAMPLES`, if it counts them.
@@ -213,9 +236,8 @@ def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:
     if not isinstance(returned, tuple):
         return returned, None, 0
     report = returned[1] if len(returned) == len(("weights", "report")) else None
-    if not isinstance(report, Mapping) or report.keys() - set(REPORTED):
-        shown = f"a report with {', '.join(map(str, report))}" if isinstance(report, Mapping) else "another tuple"
-        raise Misused(f'train returns {shown}: expected weights, or weights, {{"loss": ..., "steps": ...}}')
+    if not isinstance(report, Mapping):
+        raise Misused('train returns another tuple: expected weights, or weights, {"loss": ..., "steps": ...}')
     loss, steps = _number("train", "loss", report["loss"]) if "loss" in report else None, report.get("steps")
     if loss is not None and not math.isfinite(loss):
         raise Misused(f"train returns the loss {loss}: expected a number{advice}")

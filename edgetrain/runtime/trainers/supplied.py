@@ -1,9 +1,9 @@
 """The definitions that `from_flower` attaches to `train`, so that the trainer's file can omit them."""
 
 import os
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
-from types import ModuleType
+from types import MappingProxyType, ModuleType
 from typing import Any, Final, NamedTuple
 
 from edgetrain import limits
@@ -20,6 +20,8 @@ class Supplied(NamedTuple):
     metrics: tuple[str, ...] = ()
     read: Callable[..., Any] | None = None
     file: Path | None = None
+    #: The entries of that configuration, which the file may declare as settings of its own.
+    run_config: Mapping[str, Any] = MappingProxyType({})
 
     def check(self, module: ModuleType, folder: Path, named: Collection[str]) -> None:
         """Check a completed module against it. `named` are the files in its `folder` that clients get.

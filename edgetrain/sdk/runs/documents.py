@@ -66,6 +66,11 @@ class RoundDocument(Document):
     accuracy: float | None = Field(description="metrics.accuracy, if the task has it.")
     loss: float | None = Field(description="metrics.loss.")
     train_loss: float | None = Field(description="Mean training loss of the clients.")
+    train_metrics: dict[str, float] = Field(
+        default_factory=dict,
+        exclude_if=lambda figures: not figures,
+        description="The figures that a trainer's `train` reports, as means over the clients that share them.",
+    )
     examples: int = Field(description="Number of examples of the accepted updates.")
     global_key: str = Field(description="Key of the model at the start of the round, in RunsBucket.")
     global_sha256: Sha256

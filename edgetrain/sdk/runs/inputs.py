@@ -64,9 +64,12 @@ def compose(
     if "task" not in run_input:
         raise UsageError("the task is missing: expected --task, or --input FILE with a field `task`")
     given = {name: _plain(value) for name, value in options.items() if value is not None}
+    own_values = _parse_own_values(given.pop("set", {}))
     # Whole fields such as `client` come first, so that `epochs` is added to them.
     for name, value in sorted(given.items(), key=lambda item: not isinstance(item[1], dict)):
         _put(run_input, *_placed(name, value, task, metric, has_devices="devices" in given))
+    for name, value in own_values.items():
+        _put(run_input, ["client", "tunable", name], value)
     cohort = run_input.get("cohort")
     fits_clients = (
         "devices" in given and isinstance(cohort, dict) and "lambda" not in cohort and run_input.get("rounds") != 0
@@ -113,6 +116,19 @@ def _check_names(options: Mapping[str, Any]) -> None:
         near = get_close_matches(name, RunOptions.__annotations__, n=1)
         hint = f"did you mean {near[0]}=?" if near else "expected options such as rounds=10, epochs=2"
         raise InvalidRunInput(f"{name} is not an option of a run: {hint} (docs/python.md#run-options)")
+
+
+def _parse_own_values(given: Any) -> dict[str, Any]:
+    """Return the option `set` as a dict. It may be texts of the form NAME=VALUE."""
+    if isinstance(given, dict):
+        return given
+    values: dict[str, Any] = {}
+    for text in given if isinstance(given, list) else [given]:
+        name, equals, value = (part.strip() for part in str(text).partition("="))
+        if not equals or name in values:
+            raise InvalidRunInput(f"--set has {text!r}: expected NAME=VALUE, such as dropout=0.2, and each name once")
+        values[name] = value
+    return values
 
 
 def _plain(value: Any) -> Any:

@@ -186,6 +186,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
         accuracy=summary.metrics.get("accuracy"),
         loss=summary.metrics.get("loss"),
         train_loss=summary.train_loss,
+        train_metrics=dict(summary.train_metrics),
         examples=summary.examples,
         global_key=closed.base.key,
         global_sha256=closed.base.sha256,

@@ -75,7 +75,8 @@ class Result:
         """Each metric of the test set, the clients' `train_loss` and the `seconds`, as arrays by round. NaN: not measured.
 
         A personalised run also has `personal_` and `global_` before a metric's name: the means over the clients' own test sets, of their
-        own models and of the global one. `client_means` names the metrics that are only means over clients.
+        own models and of the global one. `client_means` names the metrics that are only means over clients. A trainer's
+        `train_metrics` have their own names, after `train_` if a metric has the same.
         """
         rounds = self.run.rounds
         names = dict.fromkeys(name for round_ in reversed(rounds) for name in round_.metrics)
@@ -88,6 +89,9 @@ class Result:
                 metrics[f"{prefix}_{name}"] = np.array(
                     [spread[name].mean if name in spread else np.nan for spread in spreads]
                 )
+        for name in dict.fromkeys(name for round_ in rounds for name in round_.train_metrics):
+            own = f"train_{name}" if name in {*metrics, "train_loss", "seconds"} else name
+            metrics[own] = np.array([round_.train_metrics.get(name, np.nan) for round_ in rounds])
         losses = [np.nan if round_.train_loss is None else round_.train_loss for round_ in rounds]
         return {**metrics, "train_loss": np.array(losses), "seconds": np.array([round_.seconds for round_ in rounds])}
 

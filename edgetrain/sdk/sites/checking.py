@@ -6,6 +6,7 @@ from typing import Final
 
 from edgetrain.contracts import Invitation, SiteColumns, SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.contracts.trainers import contents_of
+from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.datasets.one_client import ClientExamples, described_task
 from edgetrain.errors import DataFileInvalid, SiteInvalid, WorkRefused
 from edgetrain.federated.privacy.example_settings import uncovered_task
@@ -189,12 +190,14 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
         "own_metrics": "a model's metrics on the test set, under the site's name",
         "statistics": f"the names and kinds of columns, and categories of at least {rules.min_group} {counted}; "
         f"their counts and sums {masked}",
-        "loss": "the training loss",
+        "loss": ", ".join(["the training loss", *(spec.trainer.train_metrics if spec and spec.trainer else ())]),
     }
     yield from (sentences[share] for share in dict.fromkeys(rules.shares))
 
 
 def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> Iterator[str]:
+    if spec is not None and spec.trainer is not None and spec.trainer.tunable:
+        yield describe_tunable(spec.trainer.tunable)
     if spec is not None and spec.trainer is not None and spec.trainer.code not in rules.trainers:
         yield f"All work will be refused until trainers has {spec.trainer.code}, the hash of the task's code {spec.trainer.file}"
     try:

@@ -7,6 +7,7 @@ from typing import Literal
 
 from edgetrain import keys
 from edgetrain.contracts import AuditRecord, Invitation, SitePolicy, SiteStep, TaskSpec
+from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, SiteInvalid, TransientError
 from edgetrain.owner import layout
 from edgetrain.owner.audit import AuditLog
@@ -192,6 +193,8 @@ class Site:
             self._note(
                 f"Run {work.run_id} has offered this program{'' if spec is None else f', with {spec.parameters:,} parameters'}."
             )
+            if spec is not None and spec.trainer is not None and spec.trainer.tunable:
+                self._note(f"{describe_tunable(spec.trainer.tunable)}.")
         program = checked_hash(program)
         self._record("approved", f"program {program} for task {chosen}")
         self._home.store.put(layout.approval(chosen, program), b"")

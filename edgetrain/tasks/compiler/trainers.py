@@ -51,6 +51,8 @@ def trainer_program(task: TrainerTask, seed: int) -> BuiltProgram:
         frozen=part,
         reads=task.reads_own_data,
         counts=task.counts_own_data,
+        tunable=dict(task.tunable),
+        train_metrics=task.train_metrics,
     )
     tensors = tuple(TensorSpec(name=name, shape=array.shape) for name, array in first.items())
     _check_header(file, tensors)

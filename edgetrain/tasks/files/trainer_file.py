@@ -14,11 +14,13 @@ from pydantic import ValidationError
 from edgetrain.checks.sentences import sentence_of
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TensorSpec
 from edgetrain.contracts.tasks import NO_INPUT
-from edgetrain.contracts.trainers import DP_SGD, unread, without_arrays
+from edgetrain.contracts.trainers import DP_SGD, PARAMETERS, unread, without_arrays
+from edgetrain.contracts.tunable import OwnValue, Tunable, convert_values
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.runtime.trainers.arrays import Array, by_name, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
+from edgetrain.runtime.trainers.declarations import read_train_metrics, read_tunable
 from edgetrain.runtime.trainers.frozen_weights import frozen_names
 from edgetrain.runtime.trainers.named_files import remarks_on_own_list
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
@@ -63,6 +65,9 @@ class TrainerTask(ShortTask):
     takes: ClassVar[tuple[str, ...]]
     #: Whether the file states that `train` takes steps of SGD.
     uses_sgd: ClassVar[bool]
+    #: Its own settings, and the figures that its `train` reports.
+    tunable: ClassVar[Mapping[str, Tunable]] = {}
+    train_metrics: ClassVar[tuple[str, ...]] = ()
     #: Whether its `predict` returns answers for Edgetrain to measure.
     predicts: ClassVar[bool] = False
     #: The patterns by which the file names its frozen weights.
@@ -163,7 +168,10 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
             _check_call(module, "evaluate", WITH_READ if reads else FIRST)
         if predicts:
             _check_call(module, "predict", WITH_READ if reads else FIRST[:2])
-        parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST)
+        tunable, train_metrics = read_tunable(module), read_train_metrics(module)
+        parameters = parameters_of("train", module.train, WITH_READ if reads else FIRST, (*PARAMETERS, *tunable))
+        own_defaults = _read_own_defaults(tunable, parameters, supplied.run_config)
+        parameters = {name: one for name, one in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
     name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
     if kind == "detection":
@@ -198,7 +206,9 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "name": name,
         "kind": kind,
         "labels": tuple(map(str, labels)) if isinstance(labels, range) else labels,
-        "client": _client(defined.get("client", ClientSettings()), parameters, path),
+        "client": _client(defined.get("client", ClientSettings()), parameters, path).changed({"tunable": own_defaults}),
+        "tunable": tunable,
+        "train_metrics": train_metrics,
         "weighted": SAMPLE_WEIGHT in parameters,
         "code": code,
         "folder": full.parent,
@@ -220,6 +230,21 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "__module__": module.__name__,
     }
     return type(path.stem, (TrainerTask,), attributes)
+
+
+def _read_own_defaults(
+    tunable: Mapping[str, Tunable], parameters: Mapping[str, inspect.Parameter], run_config: Mapping[str, Any]
+) -> dict[str, OwnValue]:
+    """Return the defaults of the file's own settings, from the signature of `train`, or from a Flower app's `run_config`."""
+    known = {**run_config, **{name: one.default for name, one in parameters.items() if one.default is not one.empty}}
+    if missing := [name for name in tunable if name not in known]:
+        raise Misused(
+            f"tunable has {missing[0]}: expected a parameter of train with a default, or an entry of a Flower app's run_config"
+        )
+    try:
+        return convert_values({name: known[name] for name in tunable}, tunable)
+    except ValueError as error:
+        raise Misused(f"the default of {error}") from error
 
 
 def _has_read(module: ModuleType) -> bool:

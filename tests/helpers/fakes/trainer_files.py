@@ -37,3 +37,17 @@ def trainer_in(folder: Path, files: str = 'files = ["config.json", "base"]', con
 
 def built_from(file: Path) -> BuiltProgram:
     return load_or_build(task_of_file(file))
+
+
+#: A trainer with settings of its own, which decide what it adds to its weight; and with one figure of two.
+TUNABLE = """import numpy as np
+from edgetrain.contracts import TaskOrigin
+example_shape, labels, task_origin = (1,), range(2), TaskOrigin(kind="public")
+tunable = {"step": (0.0, 1.0), "times": (1, 3), "way": ["up", "down"], "twice": [False, True]}
+train_metrics = ["size"]
+initial_weights = lambda: dict(bias=np.zeros(1))
+evaluate = lambda weights, x, y: dict(loss=1.0, accuracy=0.5)
+def train(weights, x, y, step=0.25, times=1, way="up", twice=False):
+    added = step * len(range(times)) * (1 if way == "up" else -1) * (2 if twice else 1)
+    return dict(bias=weights["bias"] + added), dict(loss=1.0, size=x.mean(), other=1)
+"""

@@ -11,7 +11,7 @@ import pytest
 from edgetrain.api.rounds.contributions import Rounds
 from edgetrain.contracts import OpenRound, Receipt, TicketRow
 from edgetrain.errors import UpdateLate
-from edgetrain.stores.fleet.tickets import TicketStore
+from edgetrain.stores.fleet.tickets import Opened, TicketStore
 from localcloud.tests.helpers.waiting import eventually
 from tests.helpers.api import contributing
 from tests.helpers.cloud.session import Cloud
@@ -82,7 +82,7 @@ def open_round(tickets: TicketStore, run: str, goal: int) -> OpenRound:
 
 def contribute(tickets: TicketStore, opened: OpenRound, client: str) -> bool:
     """Take a seat and a ticket, and send a receipt. Return whether it counts."""
-    if not tickets.take_seat(opened):
+    if not tickets.take_seat(Opened(opened, 0, 0, closed=False)):
         return False
     row = tickets.change_ticket(opened.run_id, 1, client, lambda _: TicketRow(client=client, kind="device", given_at=0))
     return tickets.count(opened, client, row, receipt_of(opened.run_id, client))

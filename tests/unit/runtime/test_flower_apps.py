@@ -185,3 +185,10 @@ initial_weights, train, evaluate = from_flower(Client, lambda: [np.zeros(1)], ev
     data, test = {name: numbers_in(tmp_path / name, range(5)) for name in "ab"}, numbers_in(tmp_path / "t", range(2))
     found = edgetrain.simulate(file, data=data, test=test, rounds=1, processes=1, progress=False)
     assert (found.weights["0"].item(), found.run.rounds[0].metrics) == (2, {"loss": 1, "accuracy": 0.5})
+
+
+def test_an_entry_of_run_config_can_be_a_setting_of_the_run(tmp_path: Path) -> None:
+    more = (
+        OF_PROJECT + 'tunable = {"local-epochs": (1, 5)}\nstep = lambda _, context: context.run_config["local-epochs"]'
+    )
+    assert [step_of(tmp_path, more), step_of(tmp_path, more, tunable={"local-epochs": 4})] == [1, 4]

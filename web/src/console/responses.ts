@@ -294,6 +294,7 @@ export const WatchedRound = record({
   reported: optional(ReportedMetrics),
   shown: ShownMetric,
   spread: mapOf(Spread),
+  train_metrics: optional(mapOf(number)),
   seconds: number,
   is_private: orElse(flag, false),
   epsilon: optional(number),

@@ -320,6 +320,16 @@ export const TICKET = {
        "type": "null"
       }
      ]
+    },
+    "tunable": {
+     "anyOf": [
+      {
+       "type": "object"
+      },
+      {
+       "type": "null"
+      }
+     ]
     }
    },
    "additionalProperties": false

@@ -26,12 +26,27 @@ export function curvesOf(runs: readonly (readonly Round[])[]): readonly Curves[]
   const main = own.map((metric) => ({ ...metric, title: commonTitle(own.filter(({ name }) => name === metric.name)) }));
   const isSingle = runs.length === 1;
   const metrics = new Map([...main, ...(isSingle ? [EPSILON] : [])].map((metric) => [metric.name, metric]));
-  return [...metrics.values()]
+  const measures = [...metrics.values()]
     .map((metric) => ({
       metric,
       lines: runs.map((rounds) => rounds.flatMap((round) => pointOf(round, metric, isSingle))),
     }))
     .filter(({ lines }) => lines.some((points) => points.length > 0));
+  return [...measures, ...trainingCurves(runs)];
+}
+
+/** Return a chart for each figure that a trainer reports about its training. */
+function trainingCurves(runs: readonly (readonly Round[])[]): Curves[] {
+  const names = new Set(runs.flat().flatMap((round) => [...(round.train_metrics?.keys() ?? [])]));
+  return [...names].map((name) => ({
+    metric: { name: `train ${name}`, title: `${name}, during training`, is_share: false },
+    lines: runs.map((rounds) =>
+      rounds.flatMap(({ round, train_metrics: figures }) => {
+        const value = figures?.get(name);
+        return value === undefined ? [] : [{ round, value }];
+      }),
+    ),
+  }));
 }
 
 /** Return the title of one metric of several runs. A remark about noise or a mean may hold only for some of them. */

@@ -1,0 +1,86 @@
+"""A trainer's own settings, which a run may change within the bounds that its file declares, and its own figures."""
+
+import math
+from collections.abc import Mapping
+from typing import Annotated, Any, Final
+
+from pydantic import Field
+
+from edgetrain.contracts.base import Contract, optional
+
+#: The variables of a trainer's file.
+TUNABLE, TRAIN_METRICS = "tunable", "train_metrics"
+NAME_PATTERN: Final = r"^[A-Za-z_][A-Za-z0-9_-]{0,63}$"
+MAX_NAMES: Final = 30
+OwnName = Annotated[str, Field(pattern=NAME_PATTERN)]
+OwnValue = bool | int | float | Annotated[str, Field(max_length=200)]
+OwnValues = Annotated[dict[OwnName, OwnValue], Field(max_length=MAX_NAMES)]
+OwnFigures = Annotated[dict[OwnName, float], Field(max_length=MAX_NAMES)]
+
+
+class Tunable(Contract):
+    """The values of a setting: its `choices`, or numbers from `low` to `high`, which are whole if both bounds are."""
+
+    low: int | float | None = optional()
+    high: int | float | None = optional()
+    choices: tuple[OwnValue, ...] | None = optional()
+
+    @property
+    def words(self) -> str:
+        """Return the allowed values, for a sentence."""
+        if self.choices is not None:
+            return f"one of {', '.join(map(str, self.choices))}"
+        return f"a {'whole ' * self._is_whole}number from {self.low} to {self.high}"
+
+    @property
+    def _is_whole(self) -> bool:
+        return isinstance(self.low, int) and isinstance(self.high, int)
+
+    def convert(self, value: Any) -> OwnValue | None:
+        """Return a value in the setting's own type, or None if it is not allowed. Text is read as it is typed after `--set`."""
+        number = _parse_number(value)
+        for choice in self.choices or ():
+            if isinstance(choice, bool):
+                is_meant = value is choice or (isinstance(value, str) and value.lower() == str(choice).lower())
+            else:
+                is_meant = choice == (value if isinstance(choice, str) else number)
+            if is_meant:
+                return choice
+        if number is None or self.low is None or self.high is None or not self.low <= number <= self.high:
+            return None
+        return float(number) if not self._is_whole else None if number % 1 else int(number)
+
+
+def convert_values(values: Mapping[str, Any], declared: Mapping[str, Tunable]) -> dict[str, OwnValue]:
+    """Return the values of settings in their own types.
+
+    Raises:
+        ValueError: one is not declared, or not allowed. The message begins with its name.
+    """
+    converted = {}
+    for name, value in values.items():
+        if name not in declared:
+            known = f"expected one of {', '.join(declared)}" if declared else "expected none"
+            raise ValueError(
+                f"{name} is not among the settings that the task's trainer declares in `{TUNABLE}`: {known}"
+            )
+        if (own := declared[name].convert(value)) is None:
+            raise ValueError(f"{name} is {value!r}: expected {declared[name].words}")
+        converted[name] = own
+    return converted
+
+
+def describe_tunable(declared: Mapping[str, Tunable]) -> str:
+    """Return a sentence for the owner who approves a trainer; empty if it declares no setting."""
+    settings = "; ".join(f"{name} to {tunable.words}" for name, tunable in declared.items())
+    return settings and f"Without a new approval, a run may set {settings}"
+
+
+def _parse_number(value: Any) -> int | float | None:
+    if isinstance(value, str):
+        try:
+            value = int(value) if value.strip().lstrip("+-").isdecimal() else float(value)
+        except ValueError:
+            return None
+    is_number = isinstance(value, int) or (isinstance(value, float) and math.isfinite(value))
+    return value if is_number and not isinstance(value, bool) else None

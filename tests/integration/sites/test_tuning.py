@@ -1,0 +1,53 @@
+"""Three runs with other settings need one approval. A trainer's figures leave only the site that shares its loss."""
+
+from contextlib import chdir
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import edgetrain
+from tests.helpers.cloud.shell import Shell
+from tests.helpers.fakes.trainer_files import TUNABLE
+from tests.helpers.sites.serving import while_serving
+
+pytestmark = pytest.mark.slow
+
+
+def join(operator: edgetrain.Deployment, cloud: Path, name: str, size: int, shares: str) -> edgetrain.Site:
+    (data := Path(name, "data")).mkdir(parents=True)
+    np.savez(data / "rows.npz", x=size + np.linspace(0, 1e-3, 200)[:, None], y=np.arange(200) % 2)
+    policy, invitation = data.parent / "site.toml", operator.sites.invite(name, task="tuned.py", server=True)
+    edgetrain.new_site(invitation, data.absolute(), policy, epsilon=False, data_dir=cloud, progress=False)
+    lines = policy.read_text().replace("# trainers", "trainers").splitlines()
+    assert "# Without a new approval, a run may set step to a number from 0.0 to 1.0; times" in "\n".join(lines)
+    changed = {"min_steps": 'min_steps = 1\norder = "trainer"', "shares": f"shares = {shares}"}
+    policy.write_text("\n".join(changed.get(line.partition(" ")[0], line) for line in lines))
+    site = edgetrain.open_site(policy, data_dir=cloud, progress=False)
+    site.join()
+    return site
+
+
+def test_three_runs_under_one_approval(tmp_path: Path):
+    cloud = tmp_path / "cloud"
+    try:
+        operator, shell = edgetrain.up(cloud, stacks=["EdgetrainEdge"], progress=False), Shell(cloud, tmp_path)
+        with chdir(tmp_path):
+            Path("tuned.py").write_text(TUNABLE)
+            sites = [
+                join(operator, cloud, "north", 7, '["metrics", "loss"]'),
+                join(operator, cloud, "south", 9, '["metrics"]'),
+            ]
+            for number, step in enumerate((0.125, 0.5, 1.0)):
+                words = ("--task", "tuned.py", "--sites", "north,south", "--rounds", "1", "--run-id", f"run{number}")
+                while_serving(sites, partial(shell.run, "federate", *words, "--set", f"step={step}"))
+                result = operator.run(f"run{number}").wait()
+                assert (result.weights["bias"].item(), *result.history["size"]) == pytest.approx((step, 7), abs=1e-3)
+        assert operator.verify("run2").verified
+        assert "client.tunable.step" in operator.report("run0", "run1")
+        north, south = (shell.run("site", "log", "--policy", f"{name}/site.toml").stdout for name in ("north", "south"))
+    finally:
+        edgetrain.down(cloud)
+    assert "settings step=0.5, times=1, way=up, twice=False; figures size=7.0" in north
+    assert ("settings step=1.0" in south, "figures" in south) == (True, False)
