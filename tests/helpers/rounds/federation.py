@@ -129,7 +129,8 @@ class Federation:
 
     def play(self, number: int = 1) -> RunPosition:
         self.select(number)
-        self.train(self.cohort(number), number)
+        if cohort := self.cohort(number):  # a private round may draw nobody
+            self.train(cohort, number)
         for tile in self.seal(number):
             self.aggregate(tile, number)
         self.close(number)
