@@ -112,7 +112,7 @@ STATES: Final[dict[str, StateSpec]] = {
     "WriteTrainingReport": StateSpec(
         access=Access(
             # Some validation or test images are read by ranges, with the version in the request.
-            data=Objects(reads=(DATA_INDEX, *HELD_OUT), reads_versions=HELD_OUT),
+            data=Objects(reads=(DATA_INDEX, *HELD_OUT)),
             models=Objects(reads=VERSION_FILES),
             runs=Objects(reads=(TRAINING, SCORED, OUTCOME, REPORT), writes=(REPORT,)),
             describes_jobs=True,

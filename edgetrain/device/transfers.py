@@ -81,7 +81,7 @@ class Transfers:
             self.put(upload.url, upload.headers, _read(update, 0, update.size))
             return
         breaks = 0
-        for part in upload.parts:
+        for number, part in enumerate(upload.parts):
             body = _read(update, part.offset, part.size)
             try:
                 self.put(part.url, part.headers, body)
@@ -89,9 +89,10 @@ class Transfers:
                 breaks += 1
                 self.put(part.url, part.headers, body)
             report(part.offset + part.size)
-        if breaks > len(upload.parts) / SHRINK:
-            self._part_bytes = max(self._part_bytes // 2, limits.MIN_PART_BYTES)
-        elif not breaks and 2 * self._part_bytes < update.size:  # otherwise the API would want it whole
+            if breaks > 1 + number / SHRINK and self._part_bytes > limits.MIN_PART_BYTES:
+                self._part_bytes = max(self._part_bytes // 2, limits.MIN_PART_BYTES)
+                return
+        if not breaks and 2 * self._part_bytes < update.size:  # otherwise the API would want it whole
             self._part_bytes = min(2 * self._part_bytes, limits.TRANSFER_PART_BYTES)
 
     def _shrink_parts(self, failed: Upload, size: int) -> bool:

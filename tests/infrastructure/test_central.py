@@ -86,7 +86,8 @@ def test_who_writes_the_report_may_do_no_more(aws: Assembly) -> None:
     }
     jobs = "arn:${AWS::Partition}:sagemaker:${AWS::Region}:${AWS::AccountId}:training-job/*"
     assert f"sagemaker:DescribeTrainingJob {jobs}" in found
-    assert "s3:GetObjectVersion ${DataBucket.Arn}/datasets/*/test.safetensors" in found, "ranges are read of a version"
+    assert "s3:GetObject ${DataBucket.Arn}/datasets/*/test.safetensors" in found
+    assert not [grant for grant in found if "GetObjectVersion" in grant], "the bucket has no versions"
     assert {line.split()[1] for line in found if line.startswith("s3:GetObject ")} == {
         *(
             f"${{DataBucket.Arn}}/datasets/*/{name}"

@@ -305,7 +305,7 @@ def test_everything_that_the_build_of_a_task_imports_is_in_the_key():
     without_effect |= {"tasks.examples", "contracts.privacy.clients"}  # they check examples, and bound a setting
     without_effect |= {"detection.model_choice"}  # it has the names of models, and the name is in the key
     # These make the programs of own trainers, which are never cached.
-    without_effect |= {"contracts.trainers", "tasks.files.trainer_file", "tasks.compiler.trainers"}
+    without_effect |= {"contracts.trainers", "contracts.tunable", "tasks.files.trainer_file", "tasks.compiler.trainers"}
     without_effect |= {"runtime.trainers.named_files"}
     # These show a build's progress, or find its key again. What they remember holds only for the same sources.
     without_effect |= {"tasks.phases", "tasks.files.memory", "tasks.files.recording", "tasks.files.stand_ins"}
