@@ -74,9 +74,7 @@ def _overlap(rows: Array) -> bool:
     """Return whether most examples end as the next one begins."""
     firsts = _spread_rows(len(rows))
     candidates = firsts[(rows[firsts, 1:] == rows[firsts + 1, :1]).any(1)] if rows.shape[1] else firsts[:0]
-    return 2 * len(candidates) > len(firsts) and 2 * sum(_continues(rows[at], rows[at + 1]) for at in candidates) > len(
-        firsts
-    )
+    return 2 * sum(_continues(rows[at], rows[at + 1]) for at in candidates) > len(firsts)
 
 
 @lru_cache(maxsize=256)

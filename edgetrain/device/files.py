@@ -6,11 +6,10 @@ from pathlib import Path
 
 from edgetrain.contracts import TaskFile
 from edgetrain.device.disk import UNFINISHED, Disk
-from edgetrain.device.http import checked
+from edgetrain.device.http import TASK_FILE, checked
 from edgetrain.errors import ApiUnavailable
 from edgetrain.support.pieces import pieces_of, sha256_of_file
 
-NAME = "a file of the task"
 #: Yields the file at a URL, which has a size, from a byte on.
 Download = Callable[[str, int, int], Iterable[bytes]]
 
@@ -61,7 +60,7 @@ class KeptFiles:
         try:
             return self._path_of(file).read_bytes()
         except OSError:  # a device with a full disk still trains
-            return b"".join(checked(self._download(file.url, file.size, 0), NAME, file.size, file.sha256))
+            return b"".join(checked(self._download(file.url, file.size, 0), TASK_FILE, file.size, file.sha256))
 
     def pieces(self, file: TaskFile) -> Iterator[bytes]:
         """Return the content of a file that may not fit in memory. It is downloaded unless the cached one is intact.
@@ -74,7 +73,7 @@ class KeptFiles:
 
     def _path_of(self, file: TaskFile) -> Path:
         path = self._folder / file.sha256
-        download_file(self._disk, path, file, self._download, NAME)
+        download_file(self._disk, path, file, self._download, TASK_FILE)
         return path
 
     def find(self, sha256: str) -> bytes | None:

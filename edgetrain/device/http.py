@@ -18,6 +18,8 @@ READ_SECONDS: Final = limits.HTTP_API_TIMEOUT_SECONDS + 5
 PIECE_BYTES: Final = 64 * limits.KIB
 #: Connections to one host: a training client sends heartbeats from a second thread.
 CONNECTIONS: Final = 2
+#: How error messages name a file of a ticket.
+TASK_FILE: Final = "a file of the task"
 
 
 @dataclass(frozen=True)

@@ -32,7 +32,6 @@ CRASHED: Final = f"the program crashed {limits.DEVICE_TRIAL_STARTS} times while 
 
 #: Loads a release's folder and runs its manifest's test; raises `SelfTestFailed`.
 Load = Callable[[Path, GoldenTest | None], Predictor]
-#: Downloads the file at a URL.
 
 
 @dataclass(frozen=True)

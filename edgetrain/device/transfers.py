@@ -96,7 +96,7 @@ class Transfers:
             self._part_bytes = min(2 * self._part_bytes, limits.TRANSFER_PART_BYTES)
 
     def _shrink_parts(self, failed: Upload, size: int) -> bool:
-        """Choose smaller parts than those of a failed upload. Returns False if there are none."""
+        """Reduce the size of parts after a failed upload. Returns False if the size cannot be reduced."""
         tried = failed.parts[0].size if failed.parts else size
         smaller = max(min(tried, self._part_bytes) // SHRINK, limits.MIN_PART_BYTES)
         is_smaller, self._part_bytes = smaller < min(tried, self._part_bytes), min(smaller, self._part_bytes)
@@ -110,7 +110,7 @@ class Transfers:
         self.uploaded_bytes += len(body)
 
     def _progress(self, verb: str, size: int) -> Callable[[int], None]:
-        """Return a function that is told how many bytes are done."""
+        """Return a callback for the number of transferred bytes. It prints the progress, and ends the transfer at the time `until`."""
         said_at = self._clock()
 
         def report(done: int) -> None:

@@ -75,7 +75,10 @@ class Participation:
 
 @dataclass
 class TicketOutcomes:
-    """What has become of a run's tickets. `retried` are those of clients that had been late before, and `caught_up` those that counted."""
+    """Counts a run's tickets by outcome.
+
+    `retried` counts the tickets of clients that were late in an earlier round, and `caught_up` the accepted ones among them.
+    """
 
     given: int = 0
     lost: int = 0
@@ -87,11 +90,9 @@ class TicketOutcomes:
     def add(self, sealed: SealedRound) -> None:
         """Add the next round."""
         caught_up = sum(receipt.client in self._slow for receipt in sealed.accepted)
-        self.given, self.lost, self.late = (
-            self.given + sealed.tickets,
-            self.lost + sealed.lost,
-            self.late + len(sealed.late),
-        )
+        self.given += sealed.tickets
+        self.lost += sealed.lost
+        self.late += len(sealed.late)
         self.retried += caught_up + len(self._slow.intersection(sealed.late))
         self.caught_up += caught_up
         self._slow.update(sealed.late)

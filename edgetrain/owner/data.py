@@ -155,7 +155,7 @@ def tables_of(path: Path, options: SiteData, client: str) -> Tables:
     """Return the tables below a folder.
 
     Raises:
-        DataFileInvalid: there is none, or one is a Parquet file that cannot be read here.
+        DataFileInvalid: the folder has no table, or it has a Parquet file and pyarrow is missing.
     """
     folder = folder_of(path, options, client)
     _check_parquet(folder)

@@ -97,9 +97,9 @@ def parse_spec(text: bytes) -> TaskSpec:
         ) from error
 
 
-def sent_update(body: bytes, examples: int, loss: float | None) -> SentUpdate:
-    """Describe an update."""
-    return SentUpdate(sha256=hashlib.sha256(body).hexdigest(), size=len(body), examples=examples, loss=loss)
+def sent_update(body: bytes, examples: int) -> SentUpdate:
+    """Describe an update, without its loss."""
+    return SentUpdate(sha256=hashlib.sha256(body).hexdigest(), size=len(body), examples=examples)
 
 
 def head_of(record: Contract) -> bytes:

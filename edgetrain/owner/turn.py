@@ -168,7 +168,7 @@ class Turns:
             update = empty_update(program.spec, assignment, state)
             note(f"The update is zeros with noise, because the training failed: {error}")
         own.keep(model.terms.round, update)
-        sent = sent_update(update.body, assignment.reported(update.num_examples), None)
+        sent = sent_update(update.body, assignment.reported(update.num_examples))
         if "loss" in allowed.shares:
             sent = sent.model_copy(update={"loss": update.loss, "train_metrics": update.train_metrics})
         trained = update.num_examples if program.spec.counts_own_data else choices.examples

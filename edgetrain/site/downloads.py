@@ -6,15 +6,14 @@ from itertools import chain
 
 from edgetrain import limits
 from edgetrain.contracts import TaskFile
-from edgetrain.device.http import checked
+from edgetrain.device.http import TASK_FILE, checked
 from edgetrain.device.transfers import Transfers
 from edgetrain.errors import ApiUnavailable, ObjectNotFound, TransferUnfinished
 from edgetrain.owner import layout
 from edgetrain.stores.base import ObjectStore, put_pieces
 from edgetrain.stores.parts import StoredParts, delete_parts, part_key
 
-NAME = "a file of the task"
-TAKEN = f"other work has received {NAME} at the same time, and has taken its parts: the next attempt continues"
+TAKEN = f"other work has received {TASK_FILE} at the same time, and has taken its parts: the next attempt continues"
 
 
 class Downloads:
@@ -31,7 +30,7 @@ class Downloads:
             TransferUnfinished: the time is over. The next call continues.
         """
         if file.size <= limits.TRANSFER_PART_BYTES:
-            pieces = checked(self._transfers.download(file.url, file.size), NAME, file.size, file.sha256)
+            pieces = checked(self._transfers.download(file.url, file.size), TASK_FILE, file.size, file.sha256)
             self._store.put_once(key, b"".join([head, *pieces]))
             return
         prefix = layout.parts(file.sha256)
@@ -39,15 +38,15 @@ class Downloads:
         if len(parts) < file.size:
             arrived = self._download_rest(file, prefix, len(parts))
             if self._clock() + file.size / limits.JOINED_BYTES_A_SECOND > self._transfers.until:
-                raise TransferUnfinished(f"{NAME} has arrived: the next attempt checks it")
+                raise TransferUnfinished(f"{TASK_FILE} has arrived: the next attempt checks it")
             parts = StoredParts(self._store, prefix)
             if len(parts) < min(arrived, file.size):
                 raise TransferUnfinished(TAKEN)
         try:
-            put_pieces(self._store, key, chain([head], checked(parts, NAME, file.size, file.sha256)))
+            put_pieces(self._store, key, chain([head], checked(parts, TASK_FILE, file.size, file.sha256)))
         except ObjectNotFound as error:
             raise TransferUnfinished(TAKEN) from error
-        except ApiUnavailable:  # other content, which no further part would mend
+        except ApiUnavailable:  # the parts have the wrong content, so the download has to start again
             delete_parts(self._store, prefix)
             raise
         delete_parts(self._store, prefix)

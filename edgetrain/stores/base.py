@@ -233,7 +233,7 @@ def copy_verified(source: ObjectStore, key: str, sha256: str, target: ObjectStor
     """Copy an object that may not fit in memory to a write-once key.
 
     Raises:
-        ObjectNotFound: there is none.
+        ObjectNotFound: the source object does not exist.
         DataInvalid: it has another SHA-256, and nothing is stored.
     """
 
