@@ -74,7 +74,7 @@ CODES: Final[dict[str, Meaning]] = {
     "not_a_site": Meaning(FORBIDDEN, "The route is for sites, and the caller is a device."),
     "not_rolled_out": Meaning(NOT_FOUND, "No version of the task has been rolled out to this device yet."),
     "upgrade_needed": Meaning(
-        CONFLICT, "The report is stored, but the device runs only detectors, and its version is not one."
+        CONFLICT, "The report is stored, but the device needs a later Edgetrain, or ONNX Runtime, for its version."
     ),
     "token_for_reading": Meaning(
         FORBIDDEN, "The device's token is only valid for reading; each change requires a new token."

@@ -29,6 +29,10 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
             raise InvalidRunInput(f"client.tunable: {error}") from error
         client = client.model_copy(update={"tunable": values})
     for name in ("mirror", "views"):
+        if getattr(client, name) and spec.trainer is not None and spec.kind == "detection":
+            raise InvalidRunInput(
+                f"client.{name} is true: expected false for a trainer, which changes its images itself"
+            )
         if getattr(client, name) and spec.kind != "detection":
             raise InvalidRunInput(
                 f"client.{name} is true: expected false for task {spec.task!r}, which is not a detector"

@@ -12,6 +12,8 @@ from edgetrain.contracts.base import Contract, Identifier
 DEVICE_MEMORY: Final = "device_memory_mb"
 #: The key in a manifest's lineage that holds the score below which a detection is doubtful, for the same reason.
 DOUBT_SCORE: Final = "doubt_score"
+#: The key in a manifest's lineage that holds the score threshold of a trainer's detector, which has no `detector.json`.
+TRAINER_MIN_SCORE: Final = "min_score"
 #: The task of the pretrained detectors.
 PRETRAINED_TASK: Final = "objects"
 

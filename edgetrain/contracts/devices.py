@@ -12,6 +12,8 @@ Version = Annotated[int, Field(ge=1)]
 Pem = Annotated[str, Field(max_length=1_000, description="A public key on the curve P-256, PEM.")]
 Base64 = Annotated[str, Field(max_length=200, pattern=r"^[A-Za-z0-9+/]+={0,2}$")]
 Reason = Annotated[str, Field(max_length=limits.DEVICE_REASON_CHARACTERS)]
+#: What keeps a device from running a version: a later Edgetrain, or ONNX Runtime.
+Lack = Literal["edgetrain", "onnxruntime"]
 Account = Annotated[str, Field(pattern=r"^[0-9]{12}$")]
 WakeArn = Annotated[
     str, Field(pattern=r"^arn:aws:lambda:[a-z0-9-]+:[0-9]{12}:function:edgetrain-site-[A-Za-z0-9_-]{1,49}$")
@@ -102,6 +104,8 @@ class Rollout(Contract):
     changed_at: str
     #: The order's versions that are not detectors, which earlier devices cannot run.
     not_detectors: tuple[Version, ...] | None = optional()
+    #: Those that need ONNX Runtime.
+    onnx_models: tuple[Version, ...] | None = optional()
 
     @property
     def ordered(self) -> RolloutOrder:
@@ -148,8 +152,9 @@ class ReportRow(Contract):
     device: Identifier
     report: DeviceReport
     reported_at: str
-    #: The version that it should run, if it has to be upgraded for that.
+    #: The version that it should run, if it has to be upgraded for that, and what it lacks. Earlier releases left that out.
     upgrade_for: Version | None = optional()
+    lacks: Lack | None = optional()
 
 
 class EnrolmentDocument(Document):

@@ -1,9 +1,10 @@
 """What a published model takes and answers, and the test that it has to pass before it is used."""
 
-from typing import Any, Final, Literal
+from typing import Annotated, Any, Final, Literal
 
 from pydantic import Field
 
+from edgetrain import limits
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, optional
 from edgetrain.contracts.tasks import Kind
 
@@ -11,6 +12,26 @@ from edgetrain.contracts.tasks import Kind
 FROM_ARRAYS: Final = "from_arrays"
 
 Takes = Literal["rows", "pictures", "arrays"]
+#: The formats of a trainer's boxes (`edgetrain.detection.output_formats`).
+BoxFormat = Literal["ultralytics", "torchvision", "transformers"]
+Side = Annotated[int, Field(ge=1, le=limits.PICTURE_SIDE)]
+
+
+class ImageFit(Contract):
+    """How an image is brought to a model's size."""
+
+    resize: Side | None = optional(
+        "The shorter side is scaled to this, and the centre is cut out. Default: the image is stretched."
+    )
+    interpolation: Literal["bilinear", "bicubic"] | None = optional("Default: bilinear.")
+
+
+class ImageInput(ImageFit):
+    """A trainer's `image_input`: its graph takes an image of `size` (height, width), with each pixel p as (p / 255 - mean) / std."""
+
+    size: tuple[Side, Side]
+    mean: tuple[float, ...] = Field(default=(0.0,), min_length=1)
+    std: tuple[Annotated[float, Field(gt=0)], ...] = Field(default=(1.0,), min_length=1)
 
 
 class InputColumn(Contract):
@@ -45,6 +66,7 @@ class ModelInterface(Contract):
     ink: tuple[float, float] | None = optional(
         "For the task `digits`: the numbers of paper and of ink. It also takes an image of one digit."
     )
+    fit: ImageFit | None = optional("For a trainer that reads its own images: how they are brought to `shape`.")
     example: dict[str, Any] | None = Field(description="A valid instance, unless it is an array.")
     most_instances: int = Field(ge=1, description="In one request.")
 
@@ -54,6 +76,7 @@ class OnnxSpec(Contract):
 
     The answer is the graph's `output`: logits, unless they `are_probabilities` or predicted numbers. With `classes_first` the classes are
     before the steps. `largest_tensor` is an estimate, in bytes. `files` are the model and its self-test, once they are attached.
+    With an `image`, the interface takes pixels, which are scaled for the graph. A detector has its score threshold in `min_score`.
     """
 
     format: Literal[1] = 1
@@ -63,6 +86,8 @@ class OnnxSpec(Contract):
     are_probabilities: bool
     largest_tensor: int = Field(ge=0)
     files: tuple[FileEntry, ...] = ()
+    image: ImageInput | None = optional()
+    min_score: float | None = optional(ge=0, le=1)
 
 
 class FoundObject(Contract):

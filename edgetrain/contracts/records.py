@@ -9,6 +9,7 @@ from edgetrain import keys, limits
 from edgetrain.contracts.assessment import Assessment, PublishedResult
 from edgetrain.contracts.base import Contract, FileEntry, Identifier, RoundNumber, Sha256, optional
 from edgetrain.contracts.client_sides import CountedUpdate
+from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS
 from edgetrain.contracts.privacy.clients import RoundPrivacy, SpentPrivacy
 from edgetrain.contracts.privacy.examples import ExampleUses
@@ -500,6 +501,12 @@ class Manifest(Contract):
     def has_trainer(self) -> bool:
         """Return whether the version was trained by a task's own code."""
         return any(file.name == keys.TRAINER_FILE for file in self.files)
+
+    @property
+    def trainer_min_score(self) -> float | None:
+        """Return the score threshold, if the version is a trainer's detector."""
+        score = self.lineage.get(TRAINER_MIN_SCORE)
+        return score if isinstance(score, float) else None
 
     @property
     def client_means(self) -> tuple[str, ...]:

@@ -127,6 +127,7 @@ def described_task(spec: TaskSpec) -> Task:
     """Return the task that the readers take."""
     known = spec.preprocessing
     columns = Columns.of_json(known[TABLE_COLUMNS]) if TABLE_COLUMNS in known else None
+    has_validation = spec.loss in ("regions", "soft_regions") or (spec.kind == "detection" and spec.trainer is not None)
     return _Described().changed(
         name=spec.task,
         kind=spec.kind,
@@ -137,7 +138,7 @@ def described_task(spec: TaskSpec) -> Task:
         is_trainer=spec.trainer is not None,
         preprocessing=known,
         x_range=tuple(known[X_RANGE]) if X_RANGE in known else None,
-        validation_share=limits.VALIDATION_SHARE if spec.loss in ("regions", "soft_regions") else 0.0,
+        validation_share=limits.VALIDATION_SHARE if has_validation else 0.0,
     )
 
 

@@ -5,7 +5,10 @@ from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
+from PIL import Image
 
+from edgetrain import limits
+from edgetrain.contracts.predictions import ImageFit
 from edgetrain.detection.pictures import ImageFile, Rgb, read_pixels, resize
 
 COLOURED: Final = 3
@@ -24,3 +27,26 @@ def example_of(image: ImageFile | Rgb, shape: Sequence[int]) -> tuple[npt.NDArra
     if pixels.ndim < COLOURED:
         return pixels[..., None].repeat(colours, axis=2), True
     return pixels if colours == COLOURED else pixels.mean(axis=2, keepdims=True), False
+
+
+def fit_image(rgb: Rgb, shape: Sequence[int], fit: ImageFit) -> Rgb:
+    """Return an image as [height, width, colours], with the pixels that torchvision's `Resize` and `CenterCrop` give for a Pillow image."""
+    height, width, colours = shape
+    image = Image.fromarray(rgb).convert("RGB" if colours == COLOURED else "L")
+    method = Image.Resampling.BICUBIC if fit.interpolation == "bicubic" else Image.Resampling.BILINEAR
+    if fit.resize is None:
+        return np.asarray(image.resize((width, height), method)).reshape(shape)
+    wide, high = (int(fit.resize * side / min(image.size)) for side in image.size)
+    left, top = round((wide - width) / 2), round((high - height) / 2)
+    if wide * high <= limits.PICTURE_SIDE**2:
+        image = image.resize((wide, high), method).crop((left, top, left + width, top + height))
+    else:  # a narrow strip would not fit into memory when it is enlarged
+        scale = min(image.size) / fit.resize
+        box = (
+            left * scale,
+            top * scale,
+            min((left + width) * scale, image.width),
+            min((top + height) * scale, image.height),
+        )
+        image = image.resize((width, height), method, box)
+    return np.asarray(image).reshape(shape)

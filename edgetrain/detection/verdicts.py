@@ -23,7 +23,7 @@ CHOSEN_ON: Final = {
 UNMEASURED: Final[Mapping[Unmeasured, str]] = {
     "remote": "they stay on devices or at sites",
     "private": "a private run publishes nothing about them",
-    "earlier": "it comes from an earlier release, or from the task's own trainer",
+    "earlier": "it comes from an earlier release",
 }
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
 from functools import partial
+from importlib.util import find_spec
 from itertools import chain, repeat
 from typing import Any, Final, TypeVar
 from urllib.parse import quote, urlencode
@@ -41,7 +42,7 @@ from edgetrain.errors import ApiRefused, ApiUnavailable, DeviceRefused, WorkUnkn
 from edgetrain.federated.headers import ByteSource, MemorySource
 from edgetrain.federated.protocol.features import CODE, FEATURES, METRICS
 from edgetrain.fleet.purposes import Purpose
-from edgetrain.fleet.software import RUNS_ANY_MODEL, USER_AGENT
+from edgetrain.fleet.software import RUNS_ANY_MODEL, RUNS_ONNX, USER_AGENT
 from edgetrain.fleet.tokens import new_token
 from edgetrain.support.p256 import PrivateKey, public_pem
 
@@ -65,6 +66,8 @@ class Told:
     etag: str
     #: The seconds that the API requests before the next poll; 0 if the device's own interval is long enough.
     seconds: float = 0
+    #: Why the device gets no version, in the API's words.
+    refusal: str = ""
 
 
 @dataclass(frozen=True)
@@ -114,17 +117,17 @@ class DeviceApi:
         """
         known = {"If-None-Match": etag} if etag else {}
         paced = {} if every is None else {"X-Poll-Seconds": f"{min(every, limits.DEVICE_LONGEST_POLL_SECONDS):g}"}
-        reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, known | paced | RUNS_ANY_MODEL)
+        reply = self._call("GET", f"/device/models/{quote(task, safe='')}", None, known | paced | _describe_runtimes())
         seconds = _retry_after(reply, 0)
         if reply.status == 304:
             return Told(None, etag, seconds)
         if reply.status == 404:
-            return Told(None, "", seconds)
+            return Told(None, "", seconds, _problem(reply.body)[1])
         return Told(self._read(DeviceModel, _done(reply)), reply.headers.get("etag", ""), seconds)
 
     def report(self, report: DeviceReport) -> None:
         """Report the device's state. Raises as `model` does."""
-        _done(self._call("POST", "/device/reports", report.model_dump_json().encode(), JSON | RUNS_ANY_MODEL))
+        _done(self._call("POST", "/device/reports", report.model_dump_json().encode(), JSON | _describe_runtimes()))
 
     def feedback(self, sighting: Sighting, picture: bytes) -> None:
         """Send an image with its detections. Raises as `model` does."""
@@ -276,6 +279,11 @@ def enrol(http: Http, api: str, code: str, key: PrivateKey, wake: str | None = N
         return Enrolment.model_validate_json(reply.body)
     except ValidationError as error:
         raise ApiRefused(f"{api} is not an Edgetrain API") from error
+
+
+def _describe_runtimes() -> dict[str, str]:
+    """Return the headers that say which models this device runs. ONNX Runtime may be installed while it runs."""
+    return RUNS_ANY_MODEL | (RUNS_ONNX if find_spec("onnxruntime") else {})
 
 
 def _done(reply: Answer) -> Answer:

@@ -61,6 +61,7 @@ class Device:
         self._pictures = self._errors = 0
         self._reported: tuple[int | None, VersionFailure | None] | None = None
         self._reported_at = self._kept_at = 0.0
+        self._refusal = ""
         #: The seconds that the API requested at the last poll, or 0.
         self.requested_pause = 0.0
 
@@ -165,7 +166,9 @@ class Device:
             done, missing = None, error
         if done is not None:
             self._say(done)
-        self._report(limits.DEVICE_REPORT_SECONDS)
+        # The answer to a report says why a device is refused its version, and tells the operator.
+        self._report(limits.DEVICE_REPORT_SECONDS, is_urgent=assigned.refusal != self._refusal)
+        self._refusal = assigned.refusal
         self._send()
         if missing is not None:
             raise missing
@@ -175,24 +178,28 @@ class Device:
         self._report(math.inf)
         self._send()
 
-    def _report(self, seconds: float) -> None:
-        """Report news at once, and an unchanged state if the last report is this old."""
+    def _report(self, seconds: float, *, is_urgent: bool = False) -> None:
+        """Report news at once, and an unchanged state if the last report is this old, or if it `is_urgent`."""
         running, failure = self.models.running, self.models.state.failure
         news = (running.version if running else None, failure)
-        if news == self._reported and self._clock() - self._reported_at < seconds:
+        if news == self._reported and not is_urgent and self._clock() - self._reported_at < seconds:
             return
-        self._api.report(
-            DeviceReport(
-                task=self.task,
-                version=news[0],
-                failure=failure,
-                pictures=self._pictures,
-                errors=self._errors,
-                queued=len(self.queue),
-                dropped=self.queue.dropped,
-                software=__version__,
-            )
+        report = DeviceReport(
+            task=self.task,
+            version=news[0],
+            failure=failure,
+            pictures=self._pictures,
+            errors=self._errors,
+            queued=len(self.queue),
+            dropped=self.queue.dropped,
+            software=__version__,
         )
+        try:
+            self._api.report(report)
+        except ApiRefused as error:
+            if error.code != "upgrade_needed":  # then the report is stored, and the device goes on with what it runs
+                raise
+            self._say(str(error))
         self._reported, self._reported_at = news, self._clock()
 
     def _send(self) -> None:

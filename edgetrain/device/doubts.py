@@ -37,7 +37,7 @@ class Doubts:
         if self.score is None or predictor.detector is None:
             answers = predictor.predict(inputs, words=as_flag)
             return answers, _below(DOUBTFUL_SCORE, answers)
-        least = predictor.detector.spec.min_score
+        least = predictor.detector.min_score
         wider = predictor.predict(inputs, min_score=lowest_doubtful(least, self.score))
         # A box never suppresses one with a higher score, so these are the detections that `least` gives.
         found = tuple(tuple(one for one in own if one.score >= least) for own in wider.detections or ())

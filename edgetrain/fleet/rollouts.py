@@ -7,7 +7,8 @@ from datetime import datetime
 
 from edgetrain import limits
 from edgetrain.contracts import DeviceReport, Rollout, RolloutOrder
-from edgetrain.fleet.software import runs_any_model
+from edgetrain.contracts.devices import Lack
+from edgetrain.fleet.software import RUNS_ANY_MODEL, RUNS_ONNX, has_headers
 
 #: Number of equal parts into which devices are divided: a hundredth of a per cent each.
 PARTS = 10_000
@@ -30,13 +31,23 @@ def version_for(rollout: Rollout, device: str) -> int | None:
     return order.previous
 
 
-def needs_upgrade(rollout: Rollout, device: str, headers: Mapping[str, str]) -> bool:
-    """Return whether the device that sent these headers cannot run its version, because it runs only detectors."""
-    return not runs_any_model(headers) and version_for(rollout, device) in (rollout.not_detectors or ())
+def find_lack(rollout: Rollout, device: str, headers: Mapping[str, str]) -> Lack | None:
+    """Return what the device that sent these headers lacks to run its version, or None if it can run it."""
+    version = version_for(rollout, device)
+    if version in (rollout.onnx_models or ()) and not has_headers(headers, RUNS_ONNX):
+        return "onnxruntime"
+    if version in (rollout.not_detectors or ()) and not has_headers(headers, RUNS_ANY_MODEL):
+        return "edgetrain"
+    return None
 
 
-def upgrade_advice(task: str, version: int | None) -> str:
-    """Return the message for such a device."""
+def upgrade_advice(task: str, version: int | None, lack: Lack | None) -> str:
+    """Return the message for a device that cannot run its version."""
+    if lack == "onnxruntime":
+        return (
+            f"version {version} of task {task} is an ONNX model, and this device has no ONNX Runtime: run `pip install onnxruntime` "
+            "on it, and upgrade Edgetrain if that does not help"
+        )
     return f"version {version} of task {task} is not a detector, and this device runs only detectors: upgrade Edgetrain on it"
 
 

@@ -9,6 +9,8 @@ from edgetrain import __version__, limits
 USER_AGENT: Final = f"edgetrain/{__version__}"
 #: The header of a device that runs every kind of model. Earlier devices run only detectors.
 RUNS_ANY_MODEL: Final = {"X-Models": "any"}
+#: The header of a device that has ONNX Runtime.
+RUNS_ONNX: Final = {"X-Runtimes": "onnx"}
 #: A version has the characters of PEP 440. Other products may follow it.
 _NAMED: Final = re.compile(rf"edgetrain/([0-9][0-9A-Za-z.+!-]{{0,{limits.SOFTWARE_CHARACTERS - 1}}})(?: |\Z)")
 
@@ -19,6 +21,6 @@ def software_of(headers: Mapping[str, str]) -> str | None:
     return None if match is None else match[1]
 
 
-def runs_any_model(headers: Mapping[str, str]) -> bool:
-    """Return whether a request is from a device that runs other models than detectors."""
-    return all(headers.get(name.lower()) == value for name, value in RUNS_ANY_MODEL.items())
+def has_headers(headers: Mapping[str, str], wanted: Mapping[str, str]) -> bool:
+    """Return whether a request's headers, whose names are in lower case, include the wanted ones."""
+    return all(headers.get(name.lower()) == value for name, value in wanted.items())

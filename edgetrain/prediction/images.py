@@ -22,9 +22,11 @@ def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | A
         PictureInvalid: it is not an image, is damaged, or is too large.
     """
     # These import Pillow, which functions that only measure lack.
-    from edgetrain.detection.examples import example_of
+    from edgetrain.detection.examples import example_of, fit_image
     from edgetrain.detection.pictures import read_rgb
 
+    if interface.fit is not None:
+        return fit_image(image if isinstance(image, np.ndarray) else read_rgb(image), interface.shape, interface.fit)
     if interface.ink is not None:
         rgb = image if isinstance(image, np.ndarray) else read_rgb(image)
         return draw_character(rgb, interface.shape, *interface.ink).astype(np.float32)

@@ -9,7 +9,7 @@ import numpy as np
 from edgetrain.contracts import X_RANGE, TaskSpec
 from edgetrain.contracts.predictions import SelfTest
 from edgetrain.detection.centres import BOXES
-from edgetrain.errors import DataInvalid
+from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.runtime.frozen_model import LOGITS, Array, FrozenModel
 
@@ -63,7 +63,7 @@ def first_answer(
         numbers = made_up.clip(low, high).astype(np.float32)
         try:
             answer = model.run(np.resize(numbers, model.shape), output).ravel()
-        except DataInvalid:  # they are not ids of its embeddings
+        except (DataInvalid, ModelDiverged):  # they are not ids of its embeddings, or its boxes are not finite
             continue
         if np.isfinite(answer).all():
             return numbers, answer

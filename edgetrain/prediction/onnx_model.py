@@ -1,12 +1,14 @@
 """Run the `model.onnx` of a trainer's version under ONNX Runtime, on one example at a time."""
 
 import os
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 
 from edgetrain import keys
+from edgetrain.contracts.predictions import ImageInput
 from edgetrain.errors import DataInvalid, ProgramInvalid
 from edgetrain.runtime.frozen_model import Array
 
@@ -27,8 +29,17 @@ class OnnxModel:
     `shape` is that of an example, and `outputs` has the names of the outputs.
     """
 
-    def __init__(self, model: Path | bytes, threads: int = 1, *, shape: tuple[int, ...] | None = None) -> None:
+    def __init__(
+        self,
+        model: Path | bytes,
+        threads: int = 1,
+        *,
+        shape: tuple[int, ...] | None = None,
+        image: ImageInput | None = None,
+    ) -> None:
         """Load a file or its bytes. `shape` is the examples', for the axes whose length the graph leaves open.
+
+        With an `image`, examples are pixels from 0 to 255 as [height, width, colours], which are scaled and arranged for the graph.
 
         Raises:
             ProgramInvalid: it cannot be loaded here, or does not take one array of such examples.
@@ -51,7 +62,14 @@ class OnnxModel:
                 f"{keys.ONNX_FILE} takes {found}: expected one array of numbers; export a module that computes the others from it"
             )
         self._name, self._type = inputs[0].name, TYPES[inputs[0].type]
-        self.shape = _example_shape(inputs[0].shape, shape)
+        self._image, self._has_colours_first = image, False
+        if image is None:
+            self.shape = _example_shape(inputs[0].shape, shape)
+            self._batch_shape = (1, *self.shape)
+        else:
+            self.shape, self._batch_shape, self._has_colours_first = _find_image_layout(
+                inputs[0].shape, self._type, image, shape
+            )
         self.outputs: tuple[str, ...] = tuple(one.name for one in self._session.get_outputs())
 
     def run(self, example: Array, output: str) -> Array:
@@ -61,13 +79,7 @@ class OnnxModel:
             DataInvalid: the example has fractions in place of whole numbers, or an id that an embedding lacks.
             ProgramInvalid: the model fails, or does not answer with one array for the example.
         """
-        batch = self._encoded(example).reshape(1, *self.shape)
-        try:
-            (answer,) = self._session.run([output], {self._name: batch})
-        except Exception as error:
-            if "out of data bounds" in str(error):
-                raise DataInvalid("an example has an id that the model's embedding has no row for") from error
-            raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_one_line(error)}") from error
+        (answer,) = self.compute_outputs(example, [output])
         if not isinstance(answer, np.ndarray) or answer.dtype.kind != "f" or answer.shape[:1] != (1,):
             found = f"{answer.dtype} {[*answer.shape]}" if isinstance(answer, np.ndarray) else type(answer).__name__
             raise ProgramInvalid(
@@ -75,7 +87,21 @@ class OnnxModel:
             )
         return np.asarray(answer[0], np.float32)
 
-    def _encoded(self, example: Array) -> Array:
+    def compute_outputs(self, example: Array, names: Sequence[str]) -> list[Any]:
+        """Return these outputs for one example, as the graph gives them. Raises as `run` does."""
+        batch = self._encode(example).reshape(self._batch_shape)
+        try:
+            return [*self._session.run([*names], {self._name: batch})]
+        except Exception as error:
+            if "out of data bounds" in str(error):
+                raise DataInvalid("an example has an id that the model's embedding has no row for") from error
+            raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_one_line(error)}") from error
+
+    def _encode(self, example: Array) -> Array:
+        if self._image is not None:
+            mean, std = np.array(self._image.mean, np.float32), np.array(self._image.std, np.float32)
+            scaled = (example.reshape(self.shape).astype(np.float32) / 255 - mean) / std
+            example = np.moveaxis(scaled, -1, 0) if self._has_colours_first else scaled
         if self._type.kind != "f":
             levels = (0, 1) if self._type.kind == "b" else (np.iinfo(self._type).min, np.iinfo(self._type).max)
             low, high = max(levels[0], 1 - WHOLE_BELOW), min(levels[1], WHOLE_BELOW - 1)
@@ -108,7 +134,36 @@ def _example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None
     if len(fixed) == len(own) and [side for side in fixed if side != 1] == [side for side in wanted if side != 1]:
         return fixed
     raise ProgramInvalid(
-        f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; reshape or permute them inside the exported module"
+        f"{takes}: expected a batch of examples {[*wanted]}, as train gets them; reshape or permute them inside the exported "
+        "module, or declare `image_input` for images"
+    )
+
+
+def _find_image_layout(
+    sides: list[int | str | None], dtype: np.dtype[Any], image: ImageInput, wanted: tuple[int, ...] | None
+) -> tuple[tuple[int, ...], tuple[int, ...], bool]:
+    """Return the shape of an image, the shape in which a graph with these `sides` takes it, and whether its colours come first there.
+
+    If the graph leaves its sides open, PyTorch's order applies. torchvision's detectors take an image without a batch axis.
+    """
+    if dtype.kind != "f":
+        raise ProgramInvalid(f"{keys.ONNX_FILE} takes {dtype}: expected floats, because the file has image_input")
+    height, width = image.size
+    for colours in (3, 1) if wanted is None else wanted[-1:]:
+        layouts = {
+            (1, colours, height, width): True,
+            (1, height, width, colours): False,
+            (colours, height, width): True,
+        }
+        for layout, is_first in layouts.items():
+            fits = len(sides) == len(layout) and all(
+                side == size or not isinstance(side, int) for side, size in zip(sides, layout, strict=True)
+            )
+            if fits and {len(image.mean), len(image.std)} <= {1, colours}:
+                return (height, width, colours), layout, is_first
+    raise ProgramInvalid(
+        f"{keys.ONNX_FILE} takes {sides}: expected one image of the size in image_input, such as [1, 3, {height}, {width}], and "
+        "there a mean and a std for each of its colours"
     )
 
 

@@ -17,6 +17,7 @@ from edgetrain.errors import DataInvalid, InputInvalid, ModelDiverged, ProgramIn
 from edgetrain.prediction.answers import Answers, best_scores, probabilities, with_both_classes
 from edgetrain.prediction.images import Photograph, image_example
 from edgetrain.prediction.interfaces import interface_of
+from edgetrain.prediction.onnx_detector import OnnxDetector
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.prediction.refusals import as_input_invalid, in_request, not_taken
 from edgetrain.runtime.detector import Detector
@@ -53,12 +54,13 @@ class Predictor:
         self.form: Form | None = None
         self.model: FrozenModel | OnnxModel
         self._onnx: OnnxSpec | None = None
-        self.detector = Detector(folder, threads, delegate) if (folder / keys.DETECTOR_FILE).exists() else None
-        if self.detector is not None:
-            self.interface, self.model = interface_of(self.detector.spec), self.detector.model
+        self.detector: Detector | OnnxDetector | None = None
+        if (folder / keys.DETECTOR_FILE).exists():
+            self.detector = detector = Detector(folder, threads, delegate)
+            self.interface, self.model = interface_of(detector.spec), detector.model
             return
         spec = _read_spec(folder / keys.SPEC_FILE, TaskSpec)
-        if spec.kind == "detection":
+        if spec.kind == "detection" and spec.trainer is None:
             raise ProgramInvalid(f"{folder / keys.DETECTOR_FILE} does not exist: expected a detector's description")
         if spec.trainer is None:
             self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
@@ -72,7 +74,8 @@ class Predictor:
         else:
             self._onnx = _read_spec(folder / keys.ONNX_SPEC_FILE, OnnxSpec)
             self.interface, self.output = self._onnx.interface, self._onnx.output
-            self.model = OnnxModel(folder / keys.ONNX_FILE, threads, shape=self.interface.shape)
+            self.model = load_onnx(folder / keys.ONNX_FILE, self._onnx, threads)
+            self.detector = self.model if isinstance(self.model, OnnxDetector) else None
         if TABLE_COLUMNS in spec.preprocessing:
             self.form = Form.of_spec(spec)[0]
 
@@ -136,6 +139,16 @@ class Predictor:
         if interface.labels and values.shape[-1] != len(interface.labels):
             raise ProgramInvalid(f"the model answers with {raw.shape[-1]} numbers: expected {len(interface.labels)}")
         return Answers(interface, values)
+
+
+def load_onnx(model: Path | bytes, described: OnnxSpec, threads: int = 1) -> OnnxModel:
+    """Load a trainer's graph as its `onnx.json` describes it. Raises as `OnnxModel` does."""
+    shape, labels = described.interface.shape, described.interface.labels
+    if described.min_score is None:
+        return OnnxModel(model, threads, shape=shape, image=described.image)
+    return OnnxDetector(
+        model, threads, shape=shape, image=described.image, labels=labels, min_score=described.min_score
+    )
 
 
 class Examples:

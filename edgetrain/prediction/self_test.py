@@ -59,7 +59,7 @@ def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, deleg
         model, file = predictor.model, folder / keys.SELF_TEST_FILE
         if file.exists():
             _check_answer(model, SelfTest.model_validate_json(file.read_bytes()))
-        if golden is not None and predictor.detector is not None:
+        if golden is not None and isinstance(predictor.detector, Detector):
             _check_detections(predictor.detector, _picture(folder / golden.picture), golden)
         elif predictor.detector is not None:
             predictor.detector.detect(np.full(predictor.interface.shape, 127, np.uint8))

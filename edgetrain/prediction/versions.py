@@ -1,6 +1,7 @@
 """Which published versions can be used, and which of their files that takes. This module does not import NumPy."""
 
 import hashlib
+import json
 from collections.abc import Callable
 
 from pydantic import ValidationError
@@ -36,9 +37,20 @@ def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
     return manifest.model_copy(update={"files": (*manifest.files, *found[0].files, found[1])})
 
 
+def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
+    """Return the bytes of a manifest with its attached files. Stored signatures cover the result, so it must never change."""
+    listed = Manifest.model_validate_json(manifest)
+    attached = with_onnx(listed, get).files[len(listed.files) :]
+    if not attached:
+        return manifest
+    fields = json.loads(manifest)
+    fields["files"] += [{"name": one.name, "key": one.key, "sha256": one.sha256, "size": one.size} for one in attached]
+    return json.dumps(fields, separators=(",", ":")).encode()
+
+
 def is_detector(manifest: Manifest) -> bool:
     """Return whether a version finds objects in images."""
-    return {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _names(manifest)
+    return {keys.MODEL_FILE, keys.DETECTOR_FILE} <= _names(manifest) or manifest.trainer_min_score is not None
 
 
 def needed_files(manifest: Manifest) -> list[str]:
@@ -51,15 +63,11 @@ def needed_files(manifest: Manifest) -> list[str]:
 
 
 def unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
-    """Return why endpoints, or devices, cannot run a version, or None. For endpoints, `manifest` is that of `with_onnx`."""
+    """Return why endpoints, or devices, cannot run a version, or None. `manifest` is that of `with_onnx`."""
     names, version = _names(manifest), f"version {manifest.version} of task {manifest.task!r}"
-    if manifest.has_trainer and on_devices:
-        return (
-            f"{version} has its own trainer, and only a {keys.MODEL_FILE} is rolled out, so devices keep their model: if its export "
-            f"writes {keys.ONNX_FILE}, promote it and ask the API, or copy its download to a device for `device run --model`"
-        )
+    command = f"rollout FILE.py {manifest.version}" if on_devices else f"promote FILE.py --version {manifest.version}"
     if manifest.has_trainer and keys.ONNX_FILE not in names:
-        return without_onnx(version, f"name its file: `edgetrain models promote FILE.py --version {manifest.version}`")
+        return without_onnx(version, f"name its file: `edgetrain models {command}`")
     if missing := [name for name in needed_files(manifest) if name not in names]:
         return f"{version} has no {' and no '.join(missing)}, so it cannot be run"
     return None

@@ -43,11 +43,11 @@ from edgetrain.rounds.evaluate_version import evaluate_version
 from edgetrain.rounds.position import position
 from edgetrain.rounds.reported_metrics import record_reported
 from edgetrain.rounds.run_quality import read_published_weights, record_quality
-from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run_index, read_test_set
+from edgetrain.rounds.shared import ClientSessions, Clock, RoundStores, read_run_index, read_spec, read_test_set
 from edgetrain.rounds.train_client import Programs
 from edgetrain.runtime.client_side import own_weights
 from edgetrain.runtime.metrics.assessing import assess_metrics
-from edgetrain.runtime.metrics.evaluation import personal_spread_of, spread_of, thresholds_for
+from edgetrain.runtime.metrics.evaluation import infer_boxes, personal_spread_of, spread_of, thresholds_for
 from edgetrain.runtime.metrics.tallies import (
     Tally,
     assess_on,
@@ -143,9 +143,9 @@ def _finish(
         return
     is_measured = run.trainer is None or stores.is_simulated
     program = programs.get(stores, run.task, run.program_id) if is_measured else None
-    if program is not None and program.spec.kind == "detection":
-        if not isinstance(program, SelfTrainingProgram):
-            record_quality(stores, sessions, program, run, number)
+    spec = read_spec(stores, run.task, run.program_id) if program is None else program.spec
+    if spec.kind == "detection":
+        record_quality(stores, sessions, program, spec, run, number)
         return
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
@@ -350,10 +350,11 @@ def _thresholds(
     data: ObjectStore, program: Program, run: RunRecord, index: DataIndex, model: Model
 ) -> Thresholds | None:
     """Choose a detector's thresholds on the validation images, if there are any. A private run does not: no noise hides them."""
-    if isinstance(program, SelfTrainingProgram) or index.validation is None or run.input.privacy is not None:
+    if program.spec.kind != "detection" or index.validation is None or run.input.privacy is not None:
         return None
     x, y = _examples(data, program, index.validation.key, index.validation.sha256)
-    return thresholds_for(program.spec, program.infer(model, as_array(x)), y[program.spec.y[0].name])
+    objects = y[program.spec.y[0].name]
+    return thresholds_for(program.spec, infer_boxes(program, model, as_array(x), objects), objects)
 
 
 def _read_test_examples(stores: RoundStores, program: Program, run: RunRecord, index: DataIndex) -> Examples:

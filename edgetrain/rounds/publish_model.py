@@ -2,7 +2,7 @@
 
 import hashlib
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
@@ -22,10 +22,11 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.assessment import Assessment
-from edgetrain.contracts.detectors import DOUBT_SCORE
+from edgetrain.contracts.detectors import DOUBT_SCORE, TRAINER_MIN_SCORE
 from edgetrain.contracts.evaluations import EVALUATION_ROUND
 from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PART, main_metric
 from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
+from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.privacy.example_origins import example_lineage
 from edgetrain.federated.privacy.origins import redacted_lineage
@@ -34,7 +35,7 @@ from edgetrain.federated.weights import encode, views
 from edgetrain.prediction.made_up_inputs import self_test_of
 from edgetrain.rounds.best_round import read_kept_round
 from edgetrain.rounds.run_thresholds import base_thresholds
-from edgetrain.rounds.shared import Clock, RoundStores, require_privacy
+from edgetrain.rounds.shared import Clock, RoundStores, read_spec, require_privacy
 from edgetrain.stores.base import copy_verified, find_record, parse_record, read_record, read_verified, write_record
 from edgetrain.stores.run_history import read_run_record
 
@@ -59,7 +60,10 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     measured = find_record(stores.runs, keys.round_quality(run.run_id, last.closed.round), RunQuality)
     quality = None if measured is None else measured.quality
     metrics = last.metrics or reported.metrics
-    lineage = example_lineage(_lineage(run, last, files, doubt_score, quality, metrics), run, last.closed.round)
+    scores = {} if doubt_score is None else {DOUBT_SCORE: doubt_score}
+    if run.trainer is not None and read_spec(stores, run.task, run.program_id).kind == "detection":
+        scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
+    lineage = example_lineage(_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     version = stores.state_table.claim_version(run.task, owner)
@@ -176,7 +180,7 @@ def _lineage(
     run: RunRecord,
     last: EvaluatedRound,
     files: Iterable[str],
-    doubt_score: float | None,
+    scores: Mapping[str, float],
     quality: Quality | Assessment | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:
@@ -191,7 +195,7 @@ def _lineage(
         "code_version": run.code_version,
         **({} if base is None else {"base_version": base}),
         **({"sites": ",".join(run.input.sites)} if run.input.sites else {}),
-        **({} if doubt_score is None else {DOUBT_SCORE: doubt_score}),
+        **scores,
         **({} if run.trainer is None else {CLIENT_MEANS: list(run.means_among(metrics))}),
         **({"keep": run.input.keep} if run.input.keep == "best" else {}),
         **({TEST_PART: "half"} if run.divides_test_set else {}),

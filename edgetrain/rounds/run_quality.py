@@ -16,8 +16,8 @@ from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.rounds.best_round import REPORTING
 from edgetrain.rounds.run_thresholds import threshold_of
 from edgetrain.rounds.shared import ClientSessions, RoundStores, read_run_index, read_test_set
-from edgetrain.runtime.metrics.evaluation import detections_in
-from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.metrics.evaluation import detections_in, infer_boxes
+from edgetrain.runtime.programs import Program
 from edgetrain.stores.base import find_record, read_record, read_verified, write_record
 
 #: The most clients whose training images are read.
@@ -28,18 +28,19 @@ Seen = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 
 
 def record_quality(
-    stores: RoundStores, sessions: ClientSessions, program: TrainingProgram, run: RunRecord, number: int
+    stores: RoundStores, sessions: ClientSessions, program: Program | None, spec: TaskSpec, run: RunRecord, number: int
 ) -> None:
     """Write `quality.json` of a detector after round `number`, if the cloud's test set or clients' tallies have measured it.
 
+    `program` is None for a trainer in a deployment, where only clients run it.
     A run with `privacy` uses only a public test set. No private run reads training images for it, or names images to show.
     """
     key = keys.round_quality(run.run_id, number)
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
-    index, spec = read_run_index(stores, run), program.spec
+    index = read_run_index(stores, run)
     is_open = run.input.privacy is None or (run.origins is not None and run.origins.metrics == "public")
-    if is_open and index.test_examples:
+    if is_open and index.test_examples and program is not None:
         write_record(stores.runs, key, _in_cloud(stores, sessions, _Model(stores, program, last), run, index, reported))
     elif is_open and reported is not None and reported.findings is not None:
         quality = _quality(run, spec, *threshold_of(stores.models, run, reported.min_score, "test"), reported.findings)
@@ -58,7 +59,7 @@ def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[st
 class _Model:
     """The model of an evaluated round, as it is published."""
 
-    def __init__(self, stores: RoundStores, program: TrainingProgram, last: EvaluatedRound) -> None:
+    def __init__(self, stores: RoundStores, program: Program, last: EvaluatedRound) -> None:
         self._program, self.spec, self.last = program, program.spec, last
         self._weights = read_published_weights(stores, last)
 
@@ -66,8 +67,8 @@ class _Model:
         """Run it on a `part` of the images of a file, or on at most this many of all."""
         tensors = weights.views(examples)
         rows = part if most is None else spread_rows(len(tensors["x"]), most)
-        answers = self._program.infer(self._weights, tensors["x"][rows])
-        return detections_in(self.spec, answers), np.array(tensors[self.spec.y[0].name][rows])
+        objects = np.array(tensors[self.spec.y[0].name][rows])
+        return detections_in(self.spec, infer_boxes(self._program, self._weights, tensors["x"][rows], objects)), objects
 
 
 def _in_cloud(

@@ -5,7 +5,7 @@ from edgetrain.contracts import DetectorSpec, Manifest, RunRecord
 from edgetrain.contracts.detectors import DOUBT_SCORE
 from edgetrain.contracts.quality import ChosenOn
 from edgetrain.detection.centres import MIN_SCORE
-from edgetrain.stores.base import ObjectStore, read_record
+from edgetrain.stores.base import ObjectStore, find_record, read_record
 
 
 def threshold_of(models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn) -> tuple[float, ChosenOn]:
@@ -21,17 +21,22 @@ def base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, 
     base = run.input.base_version
     if base is None or run.input.privacy is not None:
         return None, None
-    detector = keys.model_file(run.task, base, keys.DETECTOR_FILE)
-    if models.find(detector) is None:
-        return None, None
     manifest = read_record(models, keys.model_file(run.task, base, keys.MANIFEST_FILE), Manifest)
-    doubt_score = manifest.lineage.get(DOUBT_SCORE)
-    if not isinstance(doubt_score, float):
+    min_score, doubt_score = _find_threshold(models, run.task, base), manifest.lineage.get(DOUBT_SCORE)
+    if min_score is None or not isinstance(doubt_score, float):
         return None, None
-    return read_record(models, detector, DetectorSpec).min_score, doubt_score
+    return min_score, doubt_score
 
 
 def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
     """Return the score threshold of the detector that a run without rounds measures."""
-    key = keys.model_file(run.task, run.input.base_version or 0, keys.DETECTOR_FILE)
-    return MIN_SCORE if models.find(key) is None else read_record(models, key, DetectorSpec).min_score
+    min_score = _find_threshold(models, run.task, run.input.base_version or 0)
+    return MIN_SCORE if min_score is None else min_score
+
+
+def _find_threshold(models: ObjectStore, task: str, version: int) -> float | None:
+    detector = find_record(models, keys.model_file(task, version, keys.DETECTOR_FILE), DetectorSpec)
+    if detector is not None:
+        return detector.min_score
+    manifest = find_record(models, keys.model_file(task, version, keys.MANIFEST_FILE), Manifest)
+    return None if manifest is None else manifest.trainer_min_score

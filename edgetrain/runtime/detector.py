@@ -32,7 +32,7 @@ class Detector:
             ProgramInvalid: a file is missing or invalid; the message names it.
         """
         self.spec = _read_spec(folder / keys.DETECTOR_FILE)
-        wanted = self.spec.input
+        self.labels, self.min_score, wanted = self.spec.labels, self.spec.min_score, self.spec.input
         self.model = FrozenModel(folder / keys.MODEL_FILE, threads, delegate=delegate)
         self._interpreter = self.model.interpreter
         #: Pixel value -> the model's input value.

@@ -412,9 +412,16 @@ const CHOICES: Choices = {
     waitSeconds: 60,
   },
   ...{ privacy: "", epsilon: 8, clipNorm: 1, masked: false, promote: false, budget: null },
-  ...{ seed: null, client: {}, carried: [] },
+  ...{ seed: null, client: {}, tunable: {}, carried: [] },
 };
 const IMPORTED = { clients_per_round: 8, evaluation_clients: 0 };
+
+test("a trainer's own settings go into the input, and come back from it", () => {
+  const input = inputOf({ ...CHOICES, client: { epochs: 2 }, tunable: { dropout: "0.2" } });
+  expect(input).toMatchObject({ client: { epochs: 2, tunable: { dropout: "0.2" } } });
+  const { tunable, carried } = choicesOf({ client: { tunable: { dropout: 0.2, wide: false } } }, []);
+  expect([tunable, carried]).toEqual([{ dropout: "0.2", wide: "false" }, []]);
+});
 
 test.each<[Partial<Choices>, object]>([
   [{}, IMPORTED],

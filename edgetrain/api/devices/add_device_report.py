@@ -7,7 +7,7 @@ from edgetrain.api.callers import changing
 from edgetrain.api.http import NO_STORE, Request, Response, parameters, read_body
 from edgetrain.contracts import DeviceReport, ReportRow, Rollout, VersionFailure
 from edgetrain.errors import RequestRefused
-from edgetrain.fleet.rollouts import needs_upgrade, stands_still, upgrade_advice, version_for
+from edgetrain.fleet.rollouts import find_lack, stands_still, upgrade_advice, version_for
 from edgetrain.stores.fleet.devices import DeviceStore
 from edgetrain.support.telemetry import Measures
 
@@ -26,10 +26,13 @@ def add_device_report(
     at = now()
     reported_at = at.isoformat(timespec="seconds")
     rollout = devices.rollout(report.task)
-    upgrade_for = version_for(rollout, device) if rollout and needs_upgrade(rollout, device, request.headers) else None
-    devices.put_report(ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for))
+    lack = None if rollout is None else find_lack(rollout, device, request.headers)
+    upgrade_for = version_for(rollout, device) if rollout and lack else None
+    devices.put_report(
+        ReportRow(device=device, report=report, reported_at=reported_at, upgrade_for=upgrade_for, lacks=lack)
+    )
     if upgrade_for is not None:
-        raise RequestRefused(upgrade_advice(report.task, upgrade_for), code="upgrade_needed")
+        raise RequestRefused(upgrade_advice(report.task, upgrade_for, lack), code="upgrade_needed")
     if rollout is not None:
         measures.add("AddDeviceReportStalled", 100 * stands_still(rollout, device, report, at))
         if report.failure is not None and _is_of(rollout, report.failure):

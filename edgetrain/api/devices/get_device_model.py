@@ -16,7 +16,8 @@ from edgetrain.contracts import DeviceModel, Signed
 from edgetrain.errors import ObjectNotFound, RequestRefused
 from edgetrain.federated.privacy.site_names import public_manifest, signature_file
 from edgetrain.fleet.pace import MODELS
-from edgetrain.fleet.rollouts import needs_upgrade, upgrade_advice, version_for
+from edgetrain.fleet.rollouts import find_lack, upgrade_advice, version_for
+from edgetrain.prediction.versions import add_attached_files
 from edgetrain.stores.fleet.devices import DeviceStore
 
 
@@ -47,9 +48,9 @@ def get_device_model(
             code="not_rolled_out",
             retry_after=pause,
         )
-    if needs_upgrade(rollout, request.caller["device"], request.headers):
+    if (lack := find_lack(rollout, request.caller["device"], request.headers)) is not None:
         # After this status it sends its report, which is recorded, and whose answer it prints.
-        raise RequestRefused(upgrade_advice(task, version), code="not_rolled_out", retry_after=pause)
+        raise RequestRefused(upgrade_advice(task, version, lack), code="not_rolled_out", retry_after=pause)
     digest = hashlib.sha256(f"{version} {rollout.order.model_dump_json()}".encode()).hexdigest()
     headers = {"ETag": f'"{digest}"', "Cache-Control": NO_STORE}
     if pause is not None:
@@ -63,7 +64,7 @@ def get_device_model(
         manifest=_signed_manifest(catalogue, store, task, version),
         files={
             entry.name: store.presigned(entry.key, seconds=limits.DOWNLOAD_SECONDS)
-            for entry in catalogue.manifest(task, version).files
+            for entry in catalogue.with_attached(task, version).files
         },
         expires_at=expires_at.isoformat(timespec="seconds"),
     )
@@ -99,15 +100,15 @@ def _interval(text: str) -> float:
 
 
 def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, version: int) -> Signed:
-    """Return the manifest without the names of sites, with the signature that the roll-out stored next to it.
+    """Return the manifest without the names of sites and with its attached files, and the signature that the roll-out stored next to it.
 
     Raises:
         RequestRefused: an earlier version has rolled it out, and has signed it only with the names.
     """
     stored = catalogue.manifest_bytes(task, version)
-    public = public_manifest(stored)
+    public = add_attached_files(public_manifest(stored), store.get)
     try:
-        signature = store.get(keys.model_file(task, version, signature_file(stored)))
+        signature = store.get(keys.model_file(task, version, signature_file(stored, public)))
     except ObjectNotFound as error:
         if public == stored:
             raise

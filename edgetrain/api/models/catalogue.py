@@ -13,7 +13,7 @@ from edgetrain.contracts import Contract, DetectorSpec, Manifest, ServedPointer,
 from edgetrain.contracts.predictions import ModelInterface
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound, RequestRefused
 from edgetrain.prediction.interfaces import served_interface
-from edgetrain.prediction.versions import check_usable, with_onnx
+from edgetrain.prediction.versions import attached_onnx, check_usable, with_onnx
 
 Record = TypeVar("Record", bound=Contract)
 #: Number of cached manifests in a warm function; each has a few kilobytes.
@@ -74,6 +74,11 @@ class Catalogue:
     def interface(self, task: str, version: int) -> ModelInterface:
         """Return what a served version takes and answers. Raises as `description` does."""
         return served_interface(self.description(task, version), version, self._stored)
+
+    def attached_min_score(self, task: str, version: int) -> float | None:
+        """Return the score threshold of a version's `model.onnx`, if that is a detector."""
+        found = attached_onnx(task, version, self._stored)
+        return None if found is None else found[0].min_score
 
     def usable(self, task: str, version: int) -> Manifest:
         """Return the manifest of a version that endpoints should run.

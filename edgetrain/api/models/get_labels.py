@@ -33,4 +33,6 @@ def get_labels(
         reply = first
     else:
         reply = Labels.of(task, version, catalogue.description(task, version))
+        if reply.min_score is None:
+            reply = reply.model_copy(update={"min_score": catalogue.attached_min_score(task, version)})
     return Response(200, reply, {"Cache-Control": REVALIDATE})

@@ -26,6 +26,14 @@ class TaskDefaults(Contract):
     )
 
 
+class OwnSetting(Contract):
+    """A setting that a task's trainer declares. A run gives its value in `client.tunable`, also as text."""
+
+    name: str
+    allowed: str = Field(description="The values that it may have, in words.")
+    default: str
+
+
 class StartableTask(Contract):
     """A task with a training program, and who can train it."""
 
@@ -36,6 +44,7 @@ class StartableTask(Contract):
     budget: TaskBudget | None
     sites: tuple[Identifier, ...] = Field(description="Those that have joined for it, and are not suspended.")
     defaults: TaskDefaults
+    tunable: tuple[OwnSetting, ...] = ()
 
 
 class PlanOptions(Contract):

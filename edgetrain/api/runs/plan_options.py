@@ -6,7 +6,7 @@ from edgetrain import keys
 from edgetrain.api.callers import check_admin
 from edgetrain.api.http import Request, Response, fresh, read_query, shown
 from edgetrain.api.queries import OptionsQuery
-from edgetrain.api.runs.plan_messages import PlanOptions, StartableTask, TaskBudget, TaskDefaults
+from edgetrain.api.runs.plan_messages import OwnSetting, PlanOptions, StartableTask, TaskBudget, TaskDefaults
 from edgetrain.checks.client_settings import merged_settings
 from edgetrain.contracts import (
     STRATEGY_DEFAULTS,
@@ -68,6 +68,10 @@ def _task(stores: Stores, task: str, spec: TaskSpec, sites: list[SiteRow]) -> St
         budget=limit,
         sites=tuple(row.name for row in sites if task in row.tasks),
         defaults=_defaults(spec),
+        tunable=tuple(
+            OwnSetting(name=name, allowed=tunable.words, default=str((spec.client.tunable or {})[name]))
+            for name, tunable in ({} if spec.trainer is None else spec.trainer.tunable).items()
+        ),
     )
 
 

@@ -52,7 +52,9 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
                 if report.failure is None
                 else f"version {report.failure.version} failed: {report.failure.reason}"
             )
-            if report.upgrade_for is not None:
+            if report.lacks == "onnxruntime":
+                health = f"install onnxruntime on it: version {report.upgrade_for} is an ONNX model"
+            elif report.upgrade_for is not None:
                 health = f"upgrade Edgetrain on it: it runs only detectors, and version {report.upgrade_for} is not one"
             rows.append((device.name, device.device, state, report.task, report.version, health, report.reported_at))
     filled = [(*row, *[None] * (7 - len(row))) for row in rows]

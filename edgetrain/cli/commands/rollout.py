@@ -32,6 +32,8 @@ def rollout(
 
     The roll-out halts automatically if the version fails on too many devices. `edgetrain models rollback` undoes it.
 
+    For a task with its own trainer, give its file, as for a promotion. Only devices with ONNX Runtime get its model.onnx.
+
     In a terminal, a version that is worse than the one on the devices needs a confirmation; scripts get a warning.
     """
     done = deployment.models.rollout(task, version, percent=percent, confirm=None if yes else confirm_worse)

@@ -7,7 +7,10 @@ from edgetrain.federated.privacy.conditions import conditions_of, example_words
 
 def audience_of(manifest: Manifest) -> str | None:
     """Return who can query a promoted version and with which epsilon, if it comes from sites or from a private run."""
-    scopes = "predict, detect" if any(file.name == keys.DETECTOR_FILE for file in manifest.files) else "predict"
+    is_detector = manifest.trainer_min_score is not None or any(
+        file.name == keys.DETECTOR_FILE for file in manifest.files
+    )
+    scopes = "predict, detect" if is_detector else "predict"
     who = f"every signed-in person and every machine user with the scope {scopes} or admin"
     return _disclosure(manifest, f"While it is live, {who} can query it.")
 

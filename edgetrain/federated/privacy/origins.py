@@ -23,6 +23,7 @@ from edgetrain.contracts import (
     VersionPrivacy,
     metric_of,
 )
+from edgetrain.contracts.detectors import TRAINER_MIN_SCORE
 from edgetrain.contracts.metrics import CLIENT_MEANS, OVERLAPS
 from edgetrain.contracts.quality import ASSESSMENT, QUALITY
 from edgetrain.errors import DataInvalid, InvalidRunInput
@@ -35,7 +36,7 @@ PUBLISHED: Final = frozenset(
     {keys.WEIGHTS_FILE, keys.PROGRAM_FILE, keys.SPEC_FILE, keys.MODEL_FILE, keys.DETECTOR_FILE, keys.LICENSE_FILE}
     | {keys.TRAINER_FILE, keys.SELF_TEST_FILE}
     | {"architecture", "run_id", "round", "program_id", "execution_arn", "code_version", "base_version", "sites"}
-    | {CLIENT_MEANS}
+    | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # which is the default in a private run
 )
 #: Entries of a lineage that are measured on the test set, and that a private run has only if that is public.
 OF_PUBLIC_TEST: Final = frozenset({QUALITY, ASSESSMENT})

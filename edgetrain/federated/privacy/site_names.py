@@ -27,9 +27,9 @@ def public_manifest(stored: bytes) -> bytes:
     return json.dumps(manifest | {"lineage": public_lineage(manifest["lineage"])}, separators=(",", ":")).encode()
 
 
-def signature_file(stored: bytes) -> str:
-    """Return the name of the file with the signature of `public_manifest`."""
-    return keys.SIGNATURE_FILE if public_manifest(stored) == stored else keys.PUBLIC_SIGNATURE_FILE
+def signature_file(stored: bytes, offered: bytes) -> str:
+    """Return the name of the file with the signature of the manifest that devices are `offered` in place of the `stored` one."""
+    return keys.SIGNATURE_FILE if offered == stored else keys.PUBLIC_SIGNATURE_FILE
 
 
 def public_audience(sentences: str | None) -> str | None:

@@ -177,8 +177,21 @@ def thresholds_for(spec: TaskSpec, answers: Float32, objects: Array) -> Threshol
     return thresholds_of(counts_of(detections_in(spec, answers), objects, spec.labels))
 
 
+def infer_boxes(program: Program, weights: Mapping[str, Float32], x: Array, objects: Array) -> Float32:
+    """Return a detector's answers for images with these objects, as `detections_in` takes them. For the errors see `evaluate`."""
+    if not isinstance(program, SelfTrainingProgram):
+        return program.infer(weights, x)
+    pieces = predicted(program, weights, x, {program.spec.y[0].name: objects}, for_loss=False)
+    return np.concatenate([piece.answers for piece in pieces])
+
+
 def detections_in(spec: TaskSpec, answers: Float32) -> list[tuple[Detection, ...]]:
-    """Return the detections in each image, down to low scores."""
+    """Return the detections in each image, down to low scores. A trainer's `answers` are padded rows of detections."""
+    if spec.trainer is not None:
+        return [
+            tuple(Detection(int(label), score, *box) for label, score, *box in rows.tolist() if score >= MIN_SCORE)
+            for rows in answers
+        ]
     detector = detector_of(spec, answers.shape[1])
     anchors = ssd_anchors(detector.decoder.anchors, detector.input.height, detector.input.width)
     return [detections_of(read_answer(answer), anchors, detector, min_score=MIN_SCORE) for answer in answers]

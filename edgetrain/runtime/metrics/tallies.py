@@ -197,7 +197,7 @@ def thresholds_in(spec: TaskSpec, tally: Tally, *, constant_box: bool = False) -
         DataInvalid: it is not a tally of this task.
     """
     sums = _sums(spec, _layout_of(spec, constant_box), tally)
-    if not _counts_detections(spec) or "ap50" not in sums:
+    if spec.kind != "detection" or "ap50" not in sums:
         return None
     return thresholds_of(score_counts_of(sums["ap50"], len(spec.labels), examples_of(tally)))
 
@@ -212,7 +212,7 @@ def findings_at(spec: TaskSpec, tally: Tally, min_score: float, *, constant_box:
     """
     sums = _sums(spec, _layout_of(spec, constant_box), tally)
     ap50 = metrics_of(spec, tally, constant_box=constant_box).get("ap50")
-    if not _counts_detections(spec) or ap50 is None:
+    if spec.kind != "detection" or ap50 is None:
         return None
     counts = class_counts_of(sums["ap50"], len(spec.labels), examples_of(tally))
     return findings_of(counts, spec.labels, min_score, pictures=examples_of(tally), ap50=ap50)
@@ -274,10 +274,6 @@ def _place_of(spec: TaskSpec, metric: str) -> slice:
     return next(place for part, place in _layout_of(spec, constant_box=False).places() if part.name == name)
 
 
-def _counts_detections(spec: TaskSpec) -> bool:
-    return spec.kind == "detection" and spec.trainer is None
-
-
 def _sums(spec: TaskSpec, layout: _Layout, tally: Tally) -> dict[str, Tally]:
     """Return a tally's parts by name; none if it has no examples."""
     if tally.shape != (layout.size,):
@@ -294,7 +290,7 @@ def _layout_of(spec: TaskSpec, constant_box: bool) -> _Layout:
         part, formula = recipe_of(spec, metric)
         if _size({**parts, part.name: part}.values(), FEWEST_BINS) <= limits.TALLY_NUMBERS:
             parts[part.name], metrics[metric] = part, (part, formula)
-    if constant_box and _counts_detections(spec) and "ap50" in metrics:
+    if constant_box and spec.kind == "detection" and "ap50" in metrics:
         room = limits.TALLY_NUMBERS - _size(parts.values(), FEWEST_BINS)
         part, formula = constant_recipe(spec, min(room, CONSTANT_NUMBERS))
         if part.fixed <= room:

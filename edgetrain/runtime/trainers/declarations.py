@@ -1,16 +1,21 @@
-"""Read the settings and the figures that a trainer's file declares. A build and each client do that, so the code's hash binds them."""
+"""Read what a trainer's file declares. A build and each client read its settings and figures, so the code's hash binds them."""
 
+import json
 import math
 import re
 from collections.abc import Mapping
 from types import ModuleType
-from typing import Any
+from typing import Any, Final
 
+import numpy as np
 from pydantic import ValidationError
 
+from edgetrain.contracts.predictions import ImageFit, ImageInput
 from edgetrain.contracts.trainers import PARAMETERS
 from edgetrain.contracts.tunable import MAX_NAMES, NAME_PATTERN, TRAIN_METRICS, TUNABLE, Tunable
 from edgetrain.runtime.trainers.calls import Misused
+
+IMAGE_INPUT: Final = "image_input"
 
 
 def read_tunable(module: ModuleType) -> dict[str, Tunable]:
@@ -39,6 +44,41 @@ def read_train_metrics(module: ModuleType) -> tuple[str, ...]:
         return ()
     _check_names(TRAIN_METRICS, [*declared])
     return tuple(name for name in dict.fromkeys(declared) if name not in ("loss", "steps"))
+
+
+def read_image_input(module: ModuleType, example: tuple[int, ...] | None) -> ImageInput | None:
+    """Return the image that the file's exported graph takes. `example` is the shape of an example, unless the file has `read`.
+
+    Raises:
+        Misused: it is invalid, or does not fit the examples.
+    """
+    declared = vars(module).get(IMAGE_INPUT)
+    if not isinstance(declared, Mapping):
+        return None
+    fields = {name: np.asarray(value).tolist() for name, value in declared.items()}
+    if example is not None:
+        if example[2:] not in ((1,), (3,)):
+            raise Misused(f"{IMAGE_INPUT} is set, and example_shape is {example}: expected (height, width, 3 or 1)")
+        if unused := sorted(fields.keys() & {"size", *ImageFit.model_fields}):
+            raise Misused(
+                f"{IMAGE_INPUT} has {unused[0]}, but Edgetrain stretches these images to example_shape: remove it"
+            )
+        fields["size"] = example[:2]
+    for name, count in (("size", 2), ("mean", 1), ("std", 1)):
+        if isinstance(fields.get(name), int | float):
+            fields[name] = (fields[name],) * count
+    try:
+        image = ImageInput.model_validate_json(json.dumps(fields, default=str))
+    except ValidationError as error:
+        first = error.errors()[0]
+        raise Misused(
+            f'{IMAGE_INPUT}: {first["loc"][0]}: {first["msg"]}; expected a dict such as {{"size": 224, "mean": 0.5, "std": 0.5}}'
+        ) from error
+    if image.resize is not None and image.resize < max(image.size):
+        raise Misused(
+            f"{IMAGE_INPUT} has resize {image.resize}: expected at least the size that is cut out, {max(image.size)}"
+        )
+    return image
 
 
 def _check_names(variable: str, names: list[Any]) -> None:

@@ -23,6 +23,7 @@ from edgetrain.runtime.programs import Program
 from edgetrain.runtime.steps import Correction
 from edgetrain.runtime.trainers.answers import pieces_of
 from edgetrain.runtime.trainers.arrays import Array, Float32, array_of, as_given, like
+from edgetrain.runtime.trainers.boxes import list_objects, pad_detections
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.declarations import read_train_metrics, read_tunable
@@ -182,7 +183,10 @@ class TrainerProgram:
         """
         given, inputs, *labels = self._arguments(weights, x, y)
         with self._calling("predict", (given, inputs), TaskInvalid) as predict:
-            yield from pieces_of(self.spec, predict(), labels[0] if labels else None, for_loss=for_loss)
+            if self.spec.kind == "detection":
+                yield pad_detections(self.spec, predict(), len(x)), y[self.spec.y[0].name]
+            else:
+                yield from pieces_of(self.spec, predict(), labels[0] if labels else None, for_loss=for_loss)
 
     @contextmanager
     def _module(self, kind: type[EdgetrainError]) -> Iterator[ModuleType]:
@@ -227,6 +231,8 @@ class TrainerProgram:
         labels = y.get(tensor.name)
         if not len(x) or x.shape[1:] != spec.x.shape or labels is None or labels.shape != (len(x), *tensor.shape):
             raise DataInvalid(f"x is {list(x.shape)}: expected examples {list(spec.x.shape)}, each with its label")
+        if spec.kind == "detection":
+            return given, np.array(x, np.uint8), list_objects(labels)
         kind = np.int64 if spec.kind == "classification" else np.float32
         return given, np.array(x, np.float32), np.array(labels, kind)
 

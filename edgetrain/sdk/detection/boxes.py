@@ -10,6 +10,7 @@ if TYPE_CHECKING:
 
     from edgetrain.datasets.boxes.pictures import AnnotatedPicture
     from edgetrain.detection.pictures import Rgb
+    from edgetrain.prediction.onnx_detector import OnnxDetector
     from edgetrain.runtime.detector import Detector
 
 
@@ -28,7 +29,9 @@ def annotated(picture: "AnnotatedPicture", labels: "Sequence[str]") -> tuple[Obj
     )
 
 
-def detected(detector: "Detector", rgb: "Rgb", min_score: float | None = None) -> tuple[DetectedDocument, ...]:
+def detected(
+    detector: "Detector | OnnxDetector", rgb: "Rgb", min_score: float | None = None
+) -> tuple[DetectedDocument, ...]:
     """Run a detector in this process on an upright image (uint8 [height, width, 3]). Returns the detections, best first.
 
     Raises:
@@ -37,7 +40,7 @@ def detected(detector: "Detector", rgb: "Rgb", min_score: float | None = None) -
     return tuple(
         DetectedDocument(
             label_index=detection.label,
-            label=detector.spec.labels[detection.label],
+            label=detector.labels[detection.label],
             score=detection.score,
             xmin=detection.xmin,
             ymin=detection.ymin,

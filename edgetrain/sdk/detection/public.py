@@ -24,13 +24,14 @@ class LocalDetector:
 
     def __init__(self, folder: str | Path) -> None:
         """Load the folder that `Deployment.models.download` wrote."""
-        from edgetrain.runtime.detector import Detector
+        from edgetrain.prediction.predictor import Predictor
 
-        if not (from_home(folder) / keys.DETECTOR_FILE).is_file():
+        is_described = any((from_home(folder) / name).is_file() for name in (keys.DETECTOR_FILE, keys.ONNX_SPEC_FILE))
+        if not is_described or (detector := Predictor(from_home(folder)).detector) is None:
             raise UsageError(
                 f'{folder} has no {keys.DETECTOR_FILE}: expected the folder of deployment.models.download("detection", folder)'
             )
-        self._detector = Detector(from_home(folder))
+        self._detector = detector
 
     def detect(self, image: Any, *, min_score: float | None = None) -> Sequence[DetectedDocument]:
         """Return the objects in an image, best first: a file, its bytes, a Pillow image, or an array uint8 [height, width, 3]."""

@@ -86,4 +86,5 @@ def _task(row: ReportRow) -> DeviceTask:
         queued=report.queued,
         reported_at=row.reported_at,
         upgrade_for=row.upgrade_for,
+        lacks=row.lacks,
     )

@@ -4,7 +4,7 @@ from pydantic import Field
 
 from edgetrain.contracts import ClientKind, VersionFailure
 from edgetrain.contracts.base import Document
-from edgetrain.contracts.devices import EnrolmentDocument, RolloutDocument
+from edgetrain.contracts.devices import EnrolmentDocument, Lack, RolloutDocument
 
 
 class DeviceDocument(Document):
@@ -31,8 +31,10 @@ class DeviceTask(Document):
     queued: int
     reported_at: str
     upgrade_for: int | None = Field(
-        default=None, description="A version that it cannot run until Edgetrain is upgraded on it."
+        default=None,
+        description="A version that it cannot run until Edgetrain is upgraded on it, or it gets what it `lacks`.",
     )
+    lacks: Lack | None = None
 
 
 class DevicesDocument(Document):

@@ -11,25 +11,30 @@ from edgetrain.contracts.predictions import OnnxSpec, SelfTest
 from edgetrain.errors import ModelNotFound, UsageError
 from edgetrain.federated.weights import views
 from edgetrain.prediction.interfaces import answer_fits
-from edgetrain.prediction.versions import with_onnx
+from edgetrain.prediction.versions import attached_onnx, with_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.exports import Exporter, NoExport
 from edgetrain.sdk.models.registry import checked_files
 from edgetrain.stores.base import ObjectStore
 
 
-def attach_onnx(federation: Federation, manifest: Manifest, exporter: Exporter, *, compare: bool) -> Manifest:
+def attach_onnx(
+    federation: Federation, manifest: Manifest, exporter: Exporter, *, compare: bool, on_devices: bool = False
+) -> Manifest:
     """Export and attach the version's `model.onnx` unless it has one, and return its manifest with the attached files.
 
-    With `compare`, a model that is attached already has to answer as that of the current `export`, if that can be called.
+    With `compare`, a model that is attached already has to answer as that of the current `export`, if that can be called. It is checked
+    for endpoints, or with `on_devices` for those.
 
     Raises:
         ModelNotFound: it has none, and there is no `export` here that writes one.
         TaskInvalid: `export` fails, or its model does not fit the task.
-        UsageError: endpoints cannot serve the model, or `export` writes another one than is attached.
+        UsageError: the model or its answer is too large, or `export` writes another one than is attached.
     """
-    whole = with_onnx(manifest, federation.models.get)
-    is_attached = whole != manifest
+    attached = attached_onnx(manifest.task, manifest.version, federation.models.get)
+    whole, is_attached = with_onnx(manifest, federation.models.get), attached is not None
+    if attached is not None:
+        _check_size(attached[0], attached[0].files[0].size, on_devices=on_devices)
     if is_attached and not compare:
         return whole
     weights = views(checked_files(federation, manifest, [keys.WEIGHTS_FILE])[keys.WEIGHTS_FILE])
@@ -40,7 +45,7 @@ def attach_onnx(federation: Federation, manifest: Manifest, exporter: Exporter, 
             return whole
         raise ModelNotFound(exporter.without_onnx(error)) from error
     if not is_attached:
-        _check_size(files)
+        _check_size(_described(files), len(files[keys.ONNX_FILE]), on_devices=on_devices)
         _store(federation.models, manifest, files)
         whole = with_onnx(manifest, federation.models.get)  # another process may have been first
     if not _answer_alike(checked_files(federation, whole, (keys.ONNX_SPEC_FILE, keys.SELF_TEST_FILE)), files):
@@ -57,13 +62,14 @@ def _described(files: Mapping[str, bytes]) -> OnnxSpec:
     return OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
 
 
-def _check_size(files: Mapping[str, bytes]) -> None:
-    interface, here = _described(files).interface, "or apply it on your own machine, with `edgetrain predict`"
-    if (size := len(files[keys.ONNX_FILE])) > limits.ONNX_BYTES:
+def _check_size(described: OnnxSpec, size: int, *, on_devices: bool) -> None:
+    interface, here = described.interface, "or apply it on your own machine, with `edgetrain predict`"
+    taker, most = ("a device", limits.DEVICE_MODEL_BYTES) if on_devices else ("an endpoint", limits.ONNX_BYTES)
+    if size > most:
         raise UsageError(
-            f"{keys.ONNX_FILE} has {size:,} bytes, and an endpoint takes {limits.ONNX_BYTES:,}: export a smaller model, {here}"
+            f"{keys.ONNX_FILE} has {size:,} bytes, and {taker} takes {most:,}: export a smaller model, {here}"
         )
-    if not answer_fits(interface):
+    if not on_devices and not answer_fits(interface):
         raise UsageError(
             f"one answer of {keys.ONNX_FILE} has {[*interface.steps, len(interface.labels)]} numbers, and an endpoint's reply at most "
             f"{limits.PREDICTION_BYTES:,} bytes: export a model with a smaller output, {here}"

@@ -1,6 +1,6 @@
 """`edgetrain.evaluate`: measure a published model on labelled files of this machine."""
 
-from collections.abc import Callable
+from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -18,12 +18,15 @@ from edgetrain.datasets.opening import Folder, FolderOptions, open_folder
 from edgetrain.datasets.own_reading import read_own
 from edgetrain.datasets.train_test_split import HoldOut
 from edgetrain.detection.baselines import constant_metrics
+from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.detection.findings import findings_in
+from edgetrain.detection.scoring import average_precision
 from edgetrain.errors import DataFileInvalid, UsageError
 from edgetrain.federated.weights import views
 from edgetrain.judging.evaluations import describe_evaluation, describe_findings, join_evaluations
 from edgetrain.judging.verdicts import read_published_result
 from edgetrain.runtime.frozen import measure
+from edgetrain.runtime.metrics.evaluation import detections_in, infer_boxes
 from edgetrain.runtime.metrics.tallies import assess_on, assess_tally, metrics_of, metrics_on, tally_of
 from edgetrain.runtime.own_data import Reader
 from edgetrain.runtime.programs import Program, SelfTrainingProgram
@@ -87,7 +90,7 @@ def evaluate_folder(
         _check_trainer_file(spec, trainer_file)
         with quiet():  # LiteRT prints a greeting
             program = load_program(read(spec.program_file), spec, delivery or _deliver_from(folder, spec))
-        metrics, quality, examples, notes = _measure_program(program, lambda: read(keys.WEIGHTS_FILE), data)
+        metrics, quality, examples, notes = _measure_program(program, views(read(keys.WEIGHTS_FILE)), data, manifest)
     quality = quality.model_copy(update={"tested_by": "files"})
     version, published = (None, None) if manifest is None else (manifest.version, read_published_result(manifest))
     return describe_evaluation(
@@ -107,8 +110,16 @@ def _measure_frozen(folder: Path, spec: TaskSpec, data: str | Path | DataOptions
     return measured.metrics | constant_metrics(y, spec.labels), quality, len(x), notes
 
 
-def _measure_program(program: Program, read_weights: Callable[[], bytes], data: str | Path | DataOptions) -> Results:
-    spec, weights = program.spec, views(read_weights())
+def _measure_program(
+    program: Program, weights: Mapping[str, Array], data: str | Path | DataOptions, manifest: Manifest | None
+) -> Results:
+    spec = program.spec
+    if spec.kind == "detection":
+        x, y, notes = _read_examples(spec, data)
+        found = detections_in(spec, infer_boxes(program, weights, x, y))
+        min_score = (manifest and manifest.trainer_min_score) or MIN_SCORE
+        quality = describe_findings(spec, findings_in(found, y, spec.labels, min_score), min_score, "files")
+        return average_precision(found, y, spec.labels) | constant_metrics(y, spec.labels), quality, len(x), notes
     if not (isinstance(program, SelfTrainingProgram) and spec.reads_own_data):
         x, y, notes = _read_examples(spec, data)
         metrics = metrics_on(program, weights, x, {spec.y[0].name: y})

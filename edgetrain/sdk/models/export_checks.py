@@ -8,11 +8,14 @@ import numpy as np
 from edgetrain import keys
 from edgetrain.contracts import TaskSpec
 from edgetrain.contracts.predictions import OnnxSpec, SelfTest
+from edgetrain.detection.output_formats import select_detections
 from edgetrain.errors import ProgramInvalid
 from edgetrain.prediction.answers import probabilities, with_both_classes
-from edgetrain.prediction.onnx_model import OnnxModel
+from edgetrain.prediction.onnx_detector import OnnxDetector
+from edgetrain.prediction.predictor import load_onnx
 from edgetrain.runtime.trainers.answers import pieces_of
 from edgetrain.runtime.trainers.arrays import Array
+from edgetrain.runtime.trainers.boxes import read_predictions
 
 #: The made-up examples of a comparison.
 EXAMPLES: Final = 4
@@ -20,14 +23,17 @@ EXAMPLES: Final = 4
 SHARE, LEAST = 0.1, 1e-3
 #: Smaller probabilities count as this one, because float32 rounds their complement to 1.
 MIN_PROBABILITY: Final = 1e-4
+#: A graph may have a threshold of its own, so it may find nothing where `predict` has only scores below this.
+SURE_SCORE: Final = 0.5
+#: The share of an image by which the edges of a box may differ.
+BOX_TOLERANCE: Final = 0.05
 
 
 def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
     """Return how the graph in `files` differs from the trainer's `predict` on a few made-up examples, or None if they agree."""
     described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
-    numbers = np.array(SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]).input, np.float32)
-    x = np.stack([np.resize(np.roll(numbers, shift), spec.x.shape) for shift in range(EXAMPLES)])
-    model = OnnxModel(files[keys.ONNX_FILE], shape=spec.x.shape)
+    x = _make_up_examples(files, spec)
+    model = load_onnx(files[keys.ONNX_FILE], described)
     raw = np.stack([model.run(example, described.output) for example in x])
     raw = (np.moveaxis(raw, 1, -1) if described.classes_first else raw).reshape(EXAMPLES * int(np.prod(spec.steps)), -1)
     labels = np.zeros((EXAMPLES, *spec.y[0].shape), np.int64 if spec.kind == "classification" else np.float32)
@@ -48,6 +54,34 @@ def compare_with_predict(files: Mapping[str, bytes], spec: TaskSpec, predict: Ca
     )
 
 
+def compare_boxes(files: Mapping[str, bytes], spec: TaskSpec, predict: Callable[[Array], Any]) -> str | None:
+    """Return a sentence if the graph in `files` lacks the best box that the trainer's `predict` finds in a made-up image."""
+    model = load_onnx(files[keys.ONNX_FILE], OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]))
+    assert isinstance(model, OnnxDetector), "the task is a detector"  # noqa: S101
+    x = _make_up_examples(files, spec).round().astype(np.uint8)
+    for example, own in zip(x, read_predictions(spec, predict(x.copy())), strict=True):
+        exported = model.find_candidates(example)
+        for best in select_detections(own, 0.0, 1):
+            _, score, *box = best.row()
+            is_same = (
+                (exported.labels == best.label)
+                & (np.abs(exported.scores - score) <= SHARE * score + LEAST)
+                & (np.abs(exported.boxes.clip(0, 1) - box) <= BOX_TOLERANCE).all(axis=1)
+            )
+            if not is_same.any() and (score >= SURE_SCORE or exported.scores.any()):
+                return (
+                    f"{keys.ONNX_FILE} does not answer as predict does: in a made-up image it lacks {spec.labels[best.label]} with the "
+                    f"score {score:.3g} at {box}. Check that export loads its argument `weights`, and that image_input scales an image "
+                    "as predict does"
+                )
+    return None
+
+
+def _make_up_examples(files: Mapping[str, bytes], spec: TaskSpec) -> Array:
+    numbers = np.array(SelfTest.model_validate_json(files[keys.SELF_TEST_FILE]).input, np.float32)
+    return np.stack([np.resize(np.roll(numbers, shift), spec.x.shape) for shift in range(EXAMPLES)])
+
+
 def check_uses_weights(files: Mapping[str, bytes], with_other_weights: Mapping[str, bytes]) -> None:
     """Check that two exports of different weights answer differently.
 
@@ -55,7 +89,8 @@ def check_uses_weights(files: Mapping[str, bytes], with_other_weights: Mapping[s
         ProgramInvalid: they do not.
     """
     one, other = (SelfTest.model_validate_json(own[keys.SELF_TEST_FILE]) for own in (files, with_other_weights))
-    may_be_saturated = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE]).are_probabilities
+    described = OnnxSpec.model_validate_json(files[keys.ONNX_SPEC_FILE])
+    may_be_saturated = described.are_probabilities or described.min_score is not None
     is_same_graph = files[keys.ONNX_FILE] == with_other_weights[keys.ONNX_FILE]
     if is_same_graph or (one.answer == other.answer and not may_be_saturated):
         raise ProgramInvalid(

@@ -12,15 +12,18 @@ import onnx
 
 from edgetrain import keys
 from edgetrain.contracts import X_RANGE, TaskSpec, TensorSpec
-from edgetrain.contracts.predictions import FROM_ARRAYS, OnnxSpec
+from edgetrain.contracts.predictions import FROM_ARRAYS, ImageFit, ImageInput, OnnxSpec
+from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.errors import ProgramInvalid
 from edgetrain.prediction.interfaces import interface_of
 from edgetrain.prediction.made_up_inputs import first_answer, self_test_with
+from edgetrain.prediction.onnx_detector import OnnxDetector
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.runtime.frozen_model import LOGITS, Array
 from edgetrain.text.names import listed
 
 PROBABILITIES, VALUES = "probabilities", "values"
+PIXELS: Final = (0, 255)
 #: The ending of an output's name which states that its last axis has the classes.
 CLASSES_LAST: Final = "_classes_last"
 #: By how much probabilities in float16 may be off.
@@ -30,8 +33,12 @@ MOVING: Final = frozenset({"Identity", "Cast", "Reshape", "Transpose", "Flatten"
 SQUASHING: Final = frozenset({"Softmax", "Sigmoid"})
 
 
-def served_files(file: Path, spec: TaskSpec) -> dict[str, bytes]:
+def served_files(
+    file: Path, spec: TaskSpec, image: ImageInput | None = None, min_score: float | None = None
+) -> dict[str, bytes]:
     """Return `model.onnx` with its external data inside, its description and its self-test.
+
+    `image` is the trainer's `image_input`, and `min_score` a detector's threshold.
 
     Raises:
         ProgramInvalid: it cannot be loaded, does not fit the task, or has no finite answer. The message has the remedy.
@@ -41,9 +48,17 @@ def served_files(file: Path, spec: TaskSpec) -> dict[str, bytes]:
         body = graph.SerializeToString()
     except Exception as error:  # of protobuf, or of the external data
         raise ProgramInvalid(f"{keys.ONNX_FILE} cannot be read ({error}): expected an ONNX model below 2 GB") from error
-    model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape)
-    output, bounds = _output_of(model, spec), spec.preprocessing.get(X_RANGE)
-    if (found := first_answer(model, output, bounds)) is None:
+    if image is not None or spec.kind == "detection":
+        spec = spec.model_copy(update={"preprocessing": {**spec.preprocessing, X_RANGE: PIXELS}})
+    model: OnnxModel
+    if spec.kind == "detection":
+        min_score = MIN_SCORE if min_score is None else min_score
+        model = OnnxDetector(body, shape=spec.x.shape, image=image, labels=spec.labels, min_score=min_score)
+        output = model.tested_output
+    else:
+        model = OnnxModel(body, shape=None if spec.reads_own_data else spec.x.shape, image=image)
+        output = _output_of(model, spec)
+    if (found := first_answer(model, output, spec.preprocessing.get(X_RANGE))) is None:
         raise ProgramInvalid(f"{keys.ONNX_FILE} has no finite answer to made-up inputs: check the weights, and x_range")
     answer = model.run(np.resize(found[0], model.shape), output)
     is_training = any(one.name == "training_mode" and one.i for node in graph.graph.node for one in node.attribute)
@@ -51,12 +66,17 @@ def served_files(file: Path, spec: TaskSpec) -> dict[str, bytes]:
         raise ProgramInvalid(
             f"{keys.ONNX_FILE} has dropout, random numbers or the statistics of a batch, as in training: export net.eval()"
         )
-    arranged, classes_first = _by_class(np.atleast_1d(answer), output, spec)
-    are_probabilities = spec.kind != "regression" and output.startswith(PROBABILITIES)
-    if spec.kind != "regression":
-        _check_meaning(arranged, _last_operator(graph, output), spec, are_probabilities=are_probabilities)
+    classes_first, are_probabilities = False, spec.kind != "regression" and output.startswith(PROBABILITIES)
+    if spec.kind != "detection":
+        arranged, classes_first = _by_class(np.atleast_1d(answer), output, spec)
+        if spec.kind != "regression":
+            _check_meaning(arranged, _last_operator(graph, output), spec, are_probabilities=are_probabilities)
+        spec = _with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec
+    fit = ImageFit(resize=image.resize, interpolation=image.interpolation) if image and spec.reads_own_data else None
     described = OnnxSpec(
-        interface=interface_of(_with_shapes(spec, model.shape, arranged.shape) if spec.reads_own_data else spec),
+        interface=interface_of(spec).model_copy(update={"fit": fit}),
+        image=image,
+        min_score=min_score,
         output=output,
         classes_first=classes_first,
         are_probabilities=are_probabilities,
@@ -138,7 +158,7 @@ def _last_operator(model: onnx.ModelProto, output: str) -> str:
 
 
 def _with_shapes(spec: TaskSpec, example: tuple[int, ...], answer: tuple[int, ...]) -> TaskSpec:
-    """Return the description of a task that reads its own data, with what only its graph says. The scale of pixels is unknown."""
+    """Return the description of a task that reads its own data, with what only its graph says. Only `x_range` shows pixels."""
     count = max(answer[-1], 2) if spec.kind == "classification" else answer[-1]
     return spec.model_copy(
         update={

@@ -60,7 +60,7 @@ class NoExport(UsageError):
 class Exporter:
     """Converts the weights of one version. `task` returns the task whose `export` may get them, or raises `NoExport`.
 
-    `attached` returns the version's `ONNX_FILES`, if it has them.
+    `attached` returns the version's `ONNX_FILES`, if it has them. `min_score` is a detector's threshold.
     """
 
     spec: TaskSpec
@@ -69,6 +69,7 @@ class Exporter:
     note: Callable[[str], None]
     delivery: Delivery
     attached: Callable[[], Mapping[str, bytes]] = dict
+    min_score: float | None = None
 
     @cached_property
     def frozen(self) -> FrozenWeights:
@@ -184,21 +185,22 @@ class Exporter:
         return files
 
     def _compare_with_predict(self, files: Mapping[str, bytes], weights: Weights) -> bool:
-        """Return False if the trainer has no `predict` that answers made-up arrays. Raises `ProgramInvalid` if the graph differs."""
-        from edgetrain.sdk.models.export_checks import compare_with_predict
+        """Return whether `predict` confirms the graph on made-up arrays. Raises `ProgramInvalid` if the graph differs."""
+        from edgetrain.sdk.models.export_checks import compare_boxes, compare_with_predict
 
         task = self.task()
         if not isinstance(task, TrainerTask) or (predict := task.predict) is None or self.spec.reads_own_data:
             return False
         try:
             with blamed("predict", predict, task.paths, TaskInvalid), seeded(0):
-                difference = compare_with_predict(files, self.spec, partial(predict, self.state_dict(weights)))
+                compare = compare_boxes if self.spec.kind == "detection" else compare_with_predict
+                difference = compare(files, self.spec, partial(predict, self.state_dict(weights)))
         except TaskInvalid as error:
             self.note(f"{keys.ONNX_FILE} is not compared with predict, which fails on made-up examples: {error}")
             return False
         if difference is not None:
             raise ProgramInvalid(difference)
-        return True
+        return self.spec.kind != "detection"  # which may find nothing in made-up images
 
     def _onnx_in(self, folder: Path) -> dict[str, bytes]:
         if not (file := folder / keys.ONNX_FILE).is_file():
@@ -206,7 +208,10 @@ class Exporter:
         from edgetrain.sdk.models.exported_onnx import served_files
 
         try:
-            return served_files(file, self.spec)
+            task = self.task()
+            return served_files(
+                file, self.spec, task.image_input if isinstance(task, TrainerTask) else None, self.min_score
+            )
         except ProgramInvalid as error:
             raise TaskInvalid(f"the export of {self.trainer.file}: {error}") from error
 
@@ -238,7 +243,7 @@ def exporter_of(session: "Session", manifest: Manifest, typed: str) -> Exporter 
         return checked_files(session.federation, with_onnx(manifest, session.federation.models.get), ONNX_FILES)
 
     delivery = delivery_from(session.federation.models, spec.task)
-    return Exporter(spec, trainer, task, session.reporter.note, delivery, attached)
+    return Exporter(spec, trainer, task, session.reporter.note, delivery, attached, manifest.trainer_min_score)
 
 
 def _own_task(session: "Session", typed: str, trainer: TrainerSpec, archive: bytes) -> Task:

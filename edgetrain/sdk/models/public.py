@@ -191,13 +191,7 @@ class Models:
         session, manifest = self._session, self._find(task, version)
         if not force and (worse := worse_than_constant(manifest.metrics)) is not None:
             raise UsageError(f"version {manifest.version} is not deployed without --force: {worse}")
-        if (exporter := self._exporter(task, manifest)) is not None:
-            from edgetrain.sdk.models.attaching import attach_onnx
-            from edgetrain.sdk.session import typed_task
-            from edgetrain.tasks.files.loading import is_file
-
-            manifest = attach_onnx(session.federation, manifest, exporter, compare=is_file(typed_task(task)))
-        check_usable(manifest)
+        check_usable(manifest := self._attach(task, manifest, on_devices=False))
         outputs, models = session.federation.outputs, session.federation.models
         if outputs.shared_endpoint is None and outputs.endpoints:
             raise NotDeployed(
@@ -236,11 +230,13 @@ class Models:
     ) -> "RolloutDocument":
         """Let `percent` of the devices run a version. The roll-out halts if it fails on too many of them.
 
+        A trainer's version goes to the devices that have ONNX Runtime. Unless it was promoted, `task` has to be its file, as for `promote`.
+
         If the version that it replaces is better, `confirm` is called first, and may raise to keep that one.
         """
         if not isinstance(percent, int) or not 1 <= percent <= 100:
             raise UsageError(f'percent is {percent!r}: expected 1 to 100, as in rollout("detection", 2, percent=10)')
-        manifest = self._find(task, version)
+        manifest = self._attach(task, self._find(task, version), on_devices=True)
         rollouts = self._rollouts()
         comparison = self._compare(manifest, rollouts.find_replaced(manifest), confirm)
         return self._noted(rollouts.roll_out(manifest, percent, comparison))
@@ -284,6 +280,17 @@ class Models:
         from edgetrain.sdk.session import typed_task
 
         return exporter_of(self._session, manifest, typed_task(task))
+
+    def _attach(self, task: str | Path, manifest: "Manifest", *, on_devices: bool) -> "Manifest":
+        """Return the manifest; for a trainer's version with its `model.onnx`, which is exported and attached unless it has one."""
+        if (exporter := self._exporter(task, manifest)) is None:
+            return manifest
+        from edgetrain.sdk.models.attaching import attach_onnx
+        from edgetrain.sdk.session import typed_task
+        from edgetrain.tasks.files.loading import is_file
+
+        compare = is_file(typed_task(task))
+        return attach_onnx(self._session.federation, manifest, exporter, compare=compare, on_devices=on_devices)
 
     def _detr_files(self) -> dict[str, bytes]:
         from edgetrain.sdk.models.converted_detr import detr_files

@@ -13,7 +13,7 @@ from edgetrain import keys
 from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.checks.run_options import OtherRunOptions
 from edgetrain.checks.unused import notes_on_unused
-from edgetrain.contracts import EvaluatedRound
+from edgetrain.contracts import EvaluatedRound, Manifest
 from edgetrain.errors import UsageError
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.weights import decode
@@ -40,6 +40,7 @@ from edgetrain.sdk.runs.results import Result
 from edgetrain.sdk.runs.starting import complete_input
 from edgetrain.sdk.simulation.clients import PROGRAMS, SharedStores, folder_stores, program_loaded, training
 from edgetrain.sdk.simulation.tidying import KeptStates, TidyFolder
+from edgetrain.stores.base import read_record
 from edgetrain.stores.memory_state_table import MemoryStateTable
 from edgetrain.stores.run_history import read_run_record
 from edgetrain.support.cores import check_cores, limited_to
@@ -199,11 +200,10 @@ def simulate(
         own = own_models(federation, run_id, len(document.rounds))
         if kept is None and own.settings.is_personal:
             own = replace(own, data=KeptStates(place / "data"))
-        exporter = (
-            None
-            if spec.trainer is None
-            else Exporter(spec, spec.trainer, lambda: chosen, reporter.note, built.delivery)
-        )
+        exporter = None
+        if spec.trainer is not None:
+            min_score = read_record(stores.models, published.manifest_key, Manifest).trainer_min_score
+            exporter = Exporter(spec, spec.trainer, lambda: chosen, reporter.note, built.delivery, min_score=min_score)
         result = Result(document, weights, spec, lambda: chosen, lambda: page, frozen, lambda: own, detector, exporter)
     note_verdict(reporter, result.verdict)
     if kept is not None:

@@ -19,7 +19,7 @@ from edgetrain.federated.privacy.audience import audience_on_devices
 from edgetrain.federated.privacy.site_names import public_manifest, signature_file
 from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
 from edgetrain.judging.comparison import compare_versions, warn_about
-from edgetrain.prediction.versions import check_usable, is_detector
+from edgetrain.prediction.versions import add_attached_files, check_usable, is_detector, with_onnx
 from edgetrain.stores.base import ObjectStore, find_record, read_verified
 from edgetrain.stores.fleet.devices import DeviceStore
 from edgetrain.stores.fleet.publisher import Publisher
@@ -51,6 +51,8 @@ class Rollouts:
             ModelNotFound: the version cannot be run.
             DataInvalid: a file does not match the manifest, or the manifest was changed after it was signed.
         """
+        if not any(entry.name == keys.ONNX_FILE for entry in manifest.files):
+            manifest = with_onnx(manifest, self.models.get)
         check_usable(manifest, on_devices=True)
         if wrong := [entry.key for entry in manifest.files if not self._is_intact(entry)]:
             raise DataInvalid(f"{', '.join(wrong)}: the stored file does not match the manifest")
@@ -65,7 +67,7 @@ class Rollouts:
                 rollout = self._ordered(
                     current, manifest.task, manifest.version, _settled(current, manifest.version), percent
                 )
-            return _marked(rollout, current, () if is_detector(manifest) else (manifest.version,))
+            return _mark_needs(rollout, current, manifest)
 
         done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
         remarks = {"notice": audience_on_devices(manifest), "warning": warn_about(manifest, comparison)}
@@ -88,7 +90,7 @@ class Rollouts:
             previous = None if current is None else current.ordered.previous
             if previous is None:
                 raise UsageError(f"task {task!r} has no previous roll-out to return to")
-            return _marked(self._ordered(current, task, previous, None, 100), current, ())
+            return _mark_needs(self._ordered(current, task, previous, None, 100), current, None)
 
         done = RolloutDocument.of(self.devices.change_rollout(task, changed))
         manifest = find_record(self.models, keys.model_file(task, done.version, keys.MANIFEST_FILE), Manifest)
@@ -101,7 +103,8 @@ class Rollouts:
             key = partial(keys.model_file, task, version)
             if self.models.find(key(keys.MANIFEST_FILE)) is None or self.models.find(key(keys.SIGNATURE_FILE)) is None:
                 continue  # nothing shows that this is what was rolled out
-            if self.models.find(key(signature_file(self.models.get(key(keys.MANIFEST_FILE))))) is None:
+            stored = self.models.get(key(keys.MANIFEST_FILE))
+            if self.models.find(key(signature_file(stored, public_manifest(stored)))) is None:
                 try:
                     self._sign_manifest(task, version)
                 except DataInvalid as error:
@@ -143,7 +146,8 @@ class Rollouts:
     def _sign_manifest(self, task: str, version: int) -> None:
         """Store the signatures of a manifest, unless they exist: of its bytes, and then of those that devices get."""
         stored = self.models.get(keys.model_file(task, version, keys.MANIFEST_FILE))
-        for name, body in {keys.SIGNATURE_FILE: stored, signature_file(stored): public_manifest(stored)}.items():
+        offered = add_attached_files(public_manifest(stored), self.models.get)
+        for name, body in {keys.SIGNATURE_FILE: stored, signature_file(stored, offered): offered}.items():
             key = keys.model_file(task, version, name)
             if self.models.find(key) is None:
                 self.models.put_once(key, self.publisher.sign(body))
@@ -153,11 +157,16 @@ class Rollouts:
                 )
 
 
-def _marked(rollout: Rollout, current: Rollout | None, new: tuple[int, ...]) -> Rollout:
-    """Mark the versions of a roll-out that are not detectors: those marked in the `current` one, and `new` ones."""
-    known, order = {*new, *((current and current.not_detectors) or ())}, rollout.ordered
-    marked = tuple(sorted(known & {order.version, order.previous}))
-    return rollout.model_copy(update={"not_detectors": marked or None})
+def _mark_needs(rollout: Rollout, current: Rollout | None, new: Manifest | None) -> Rollout:
+    """Mark the versions of a roll-out that not every device can run: those marked in the `current` one, and a `new` one."""
+    not_detectors, onnx = {*((current and current.not_detectors) or ())}, {*((current and current.onnx_models) or ())}
+    if new is not None and new.has_trainer:
+        onnx.add(new.version)
+    elif new is not None and not is_detector(new):
+        not_detectors.add(new.version)
+    ordered = {rollout.ordered.version, rollout.ordered.previous}
+    marks = {"not_detectors": not_detectors & ordered, "onnx_models": onnx & ordered}
+    return rollout.model_copy(update={name: tuple(sorted(versions)) or None for name, versions in marks.items()})
 
 
 def _settled(current: Rollout | None, version: int) -> int | None:

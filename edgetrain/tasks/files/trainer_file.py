@@ -11,16 +11,19 @@ from typing import Any, ClassVar, Final
 
 from pydantic import ValidationError
 
+from edgetrain import limits
 from edgetrain.checks.sentences import sentence_of
 from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TensorSpec
+from edgetrain.contracts.predictions import ImageInput
 from edgetrain.contracts.tasks import NO_INPUT
 from edgetrain.contracts.trainers import DP_SGD, PARAMETERS, unread, without_arrays
 from edgetrain.contracts.tunable import OwnValue, Tunable, convert_values
+from edgetrain.detection.centres import OBJECT_NUMBERS
 from edgetrain.errors import TaskInvalid, TaskNotFound, UsageError
 from edgetrain.runtime.trainers.arrays import Array, by_name, named_arrays
 from edgetrain.runtime.trainers.calls import Misused, blamed, seeded
 from edgetrain.runtime.trainers.code import Code
-from edgetrain.runtime.trainers.declarations import read_train_metrics, read_tunable
+from edgetrain.runtime.trainers.declarations import read_image_input, read_train_metrics, read_tunable
 from edgetrain.runtime.trainers.frozen_weights import frozen_names
 from edgetrain.runtime.trainers.named_files import remarks_on_own_list
 from edgetrain.runtime.trainers.parameters import FIRST, WITH_READ, defaults_of, parameters_of
@@ -76,6 +79,8 @@ class TrainerTask(ShortTask):
     statistics: ClassVar[tuple[str, ...] | None]
     #: The file's `export(weights, folder)`, if it has one.
     export: ClassVar[Callable[..., Any] | None]
+    #: The image that the exported graph takes.
+    image_input: ClassVar[ImageInput | None] = None
     #: The file's `predict`, if it `predicts`.
     predict: ClassVar[Callable[..., Any] | None] = None
     #: Sentences about names in the file that do not have the effect which they suggest.
@@ -174,8 +179,11 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         parameters = {name: one for name, one in parameters.items() if name not in tunable}
     settings: dict[str, Any] = {name: defined[name] for name in TAKEN if name in defined}
     name, kind = settings.get("name", path.stem), settings.get("kind", "classification")
-    if kind == "detection":
-        raise TaskInvalid(f"{path}: kind is 'detection': expected classification, multilabel or regression")
+    if kind == "detection" and (reads or not predicts):
+        raise TaskInvalid(
+            f"{path}: kind is 'detection': expected example_shape and a predict that returns boxes, and no read, because Edgetrain "
+            "reads the images and computes AP (docs/own_trainer.md#detectors)"
+        )
     labels = settings.get("labels", (NUMBER,) if kind == "regression" else () if reads else None)
     if labels is None:
         raise TaskInvalid(f'{path} has no labels: expected the names of the classes, such as labels = ["no", "yes"]')
@@ -196,6 +204,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
             f"{path}: train takes correct and proximal_mu: expected only correct, which adds FedProx's term"
         )
     example = _without_example(module, parameters, path) if reads else _example(defined, path)
+    with blamed("its definition", None, [str(path)], TaskInvalid):
+        image_input = read_image_input(module, None if reads else example["x"].shape)
     attributes: dict[str, Any] = {
         "title": re.sub(r"[-_]+", " ", str(name)).strip().capitalize(),
         "preprocessing": {},
@@ -203,6 +213,8 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         **example,
         **shapes_of(defined, example["x"], labels, path, reads=reads),
         **measuring_of(defined, labels, path, predicts=predicts),
+        **(_describe_detector(example["x"], path) if kind == "detection" else {}),
+        "image_input": image_input,
         "name": name,
         "kind": kind,
         "labels": tuple(map(str, labels)) if isinstance(labels, range) else labels,
@@ -230,6 +242,14 @@ def trainer_task(module: ModuleType, path: Path) -> type[TrainerTask]:
         "__module__": module.__name__,
     }
     return type(path.stem, (TrainerTask,), attributes)
+
+
+def _describe_detector(x: TensorSpec, path: Path) -> dict[str, Any]:
+    """Return the attributes of a trainer that finds objects. Its room for objects is the limit, so that no data decide it."""
+    if x.shape[2:] != (3,):
+        raise TaskInvalid(f"{path}: example_shape is {x.shape}: expected (height, width, 3) for a detector")
+    y = TensorSpec(name="y", shape=(limits.PICTURE_OBJECTS, OBJECT_NUMBERS))
+    return {"y": (y,), "x_range": (0.0, 255.0), "validation_share": limits.VALIDATION_SHARE}
 
 
 def _read_own_defaults(

@@ -16,7 +16,7 @@ def has_predict(defined: Mapping[str, Any], mentions: Mentions, *, reads: bool) 
     """Return whether a file's `predict` is for Edgetrain. One whose `evaluate` returns all metrics may use the name for a helper."""
     if not callable(defined.get("predict")):
         return False
-    if reads or not callable(defined.get("evaluate")):
+    if reads or defined.get("kind") == "detection" or not callable(defined.get("evaluate")):
         return True
     known = _known_metrics(defined)
     return bool(known) and "metrics" not in mentions.names and not set(known) <= mentions.words
@@ -41,13 +41,15 @@ def measuring_of(defined: Mapping[str, Any], labels: Any, path: Path, *, predict
     if not predicts:
         return own
     if kind not in tuple(LOSS_OF_KIND):
-        raise TaskInvalid(f"{path}: kind is {kind!r}: expected classification, multilabel or regression")
+        raise TaskInvalid(f"{path}: kind is {kind!r}: expected classification, multilabel, regression or detection")
     if isinstance(labels, Sized) and not len(labels):
         raise TaskInvalid(
             f'{path} has predict and no labels: expected the names of the classes, such as labels = ["no", "yes"], or kind = "regression"'
         )
     metrics = _metrics_of(defined)
-    for name in metrics:
+    if kind == "detection" and metrics != METRICS_OF_KIND["detection"]:
+        raise TaskInvalid(f"{path}: metrics is set: expected none for a detector, which gets ap50 and ap")
+    for name in () if kind == "detection" else metrics:
         if _is_known(name) and not can_measure(kind, name):
             raise TaskInvalid(
                 f"{path}: metrics has {name}, which does not follow from the answers of a {kind}: expected one of docs/tasks.md, or a "

@@ -13,6 +13,7 @@ from edgetrain.sdk.session import Session
 from edgetrain.sdk.simulation.clients import folder_stores
 from edgetrain.sdk.simulation.simulate import federation_of
 from edgetrain.stores.memory_state_table import MemoryStateTable
+from tests.helpers.fakes.box_sets import YOLO, thing, voc, write_files
 
 TRAINER = """import numpy as np
 example_shape, labels = (3,), ["no", "yes"]
@@ -26,6 +27,23 @@ def evaluate(weights, x, y):
 ONNX_EXPORT = """def export(weights, folder):
     from tests.helpers.fakes.trainers import write_graph
     write_graph(folder, ["batch", 3], [("MatMul", weights["kernel"])])
+"""
+#: It learns the mean of all dogs' boxes, and finds that in every image.
+DETECTOR = """import numpy as np
+kind, labels, example_shape = "detection", ["cat", "dog"], (32, 64, 3)
+image_input = {"mean": 0.5, "std": 0.5}
+def initial_weights():
+    return {"box": np.array([0, 0, 0.1, 0.1])}
+def train(weights, x, y):
+    assert x.dtype == np.uint8
+    return {"box": np.mean([box for objects in y for label, *box in objects if label == 1], axis=0)}
+def rows(weights):
+    return np.array([[*weights["box"] * [64, 32, 64, 32], 0.9, 1]])
+def predict(weights, x):
+    return [rows(weights)] * len(x)
+def export(weights, folder):
+    from tests.helpers.fakes.trainers import write_detector
+    write_detector(folder, rows(weights))
 """
 X, Y = np.random.default_rng(0).random((30, 3)), np.arange(30) % 2
 
@@ -61,3 +79,22 @@ def write_graph(
     model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 17)], ir_version=8)
     onnx.save(model, file := folder / "model.onnx", save_as_external_data=True, location="numbers", size_threshold=0)
     return file
+
+
+def write_detector(folder: Path, rows: np.ndarray) -> Path:
+    """Write a graph that has these final detections for every image of 32 x 64 pixels."""
+    steps = [("ReduceMean", None, {"axes": [1], "keepdims": 0}), "ReduceMean", ("Mul", 0), ("Add", rows[None])]
+    return write_graph(folder, [1, 3, 32, 64], steps, "output0")
+
+
+def write_dogs(folder: Path, layout: str, missed: int) -> Path:
+    """Write 30 training and 10 test images with a dog in the middle. `missed` of the latter have a second dog in a corner."""
+    corner = thing(corners="<xmin>1</xmin><ymin>1</ymin><xmax>30</xmax><ymax>30</ymax>")
+    files: dict[str, str | None] = {"classes.txt": "cat\ndog\n"} if layout == "yolo" else {}
+    for number in range(40):
+        split, has_two = "test" if number < 10 else "train", number < missed
+        if layout == "yolo":
+            files |= {f"{split}/images/{number}.jpg": None, f"{split}/labels/{number}.txt": YOLO}
+        else:
+            files |= {f"{split}/{number}.jpg": None, f"{split}/{number}.xml": voc(thing(), *[corner] * has_two)}
+    return write_files(folder, files)

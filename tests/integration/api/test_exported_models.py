@@ -66,4 +66,4 @@ def test_a_trainers_versions_are_served_once_their_export_is_attached(api, kerne
         ask("GET", "/models/served-toy/2/download").json(),
     ):
         assert keys.ONNX_FILE in {entry["name"] for entry in listed["files"]}
-    assert "devices keep their model" in ask("POST", "/models/served-toy/rollout", {"version": 1}).text
+    assert ask("POST", "/models/served-toy/rollout", {"version": 1}).json()["state"] == "ROLLING"

@@ -10,7 +10,7 @@ import pytest
 import edgetrain
 from tests.helpers.cloud.shell import Shell
 from tests.helpers.fakes.trainer_files import TUNABLE
-from tests.helpers.sites.serving import while_serving
+from tests.helpers.sites.serving import join_with_trainer, while_serving
 
 pytestmark = pytest.mark.slow
 
@@ -18,14 +18,11 @@ pytestmark = pytest.mark.slow
 def join(operator: edgetrain.Deployment, cloud: Path, name: str, size: int, shares: str) -> edgetrain.Site:
     (data := Path(name, "data")).mkdir(parents=True)
     np.savez(data / "rows.npz", x=size + np.linspace(0, 1e-3, 200)[:, None], y=np.arange(200) % 2)
-    policy, invitation = data.parent / "site.toml", operator.sites.invite(name, task="tuned.py", server=True)
-    edgetrain.new_site(invitation, data.absolute(), policy, epsilon=False, data_dir=cloud, progress=False)
-    lines = policy.read_text().replace("# trainers", "trainers").splitlines()
-    assert "# Without a new approval, a run may set step to a number from 0.0 to 1.0; times" in "\n".join(lines)
-    changed = {"min_steps": 'min_steps = 1\norder = "trainer"', "shares": f"shares = {shares}"}
-    policy.write_text("\n".join(changed.get(line.partition(" ")[0], line) for line in lines))
-    site = edgetrain.open_site(policy, data_dir=cloud, progress=False)
-    site.join()
+    site = join_with_trainer(operator, cloud, name, "tuned.py", shares=shares)
+    assert (
+        "# Without a new approval, a run may set step to a number from 0.0 to 1.0; times"
+        in Path(name, "site.toml").read_text()
+    )
     return site
 
 

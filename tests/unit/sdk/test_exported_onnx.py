@@ -12,6 +12,7 @@ from edgetrain import keys, limits
 from edgetrain.api.models.catalogue import Catalogue
 from edgetrain.checks.combinations import Draft, check_combinations
 from edgetrain.contracts import ClientSettings, RunInput, TaskSpec, TensorSpec
+from edgetrain.contracts.predictions import ImageInput
 from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.device.offers import wanted_files
 from edgetrain.device.own_model import OwnModel
@@ -32,7 +33,6 @@ from edgetrain.sdk.models.exported_onnx import served_files
 from edgetrain.sdk.models.exports import exporter_of
 from edgetrain.sdk.models.public import Models
 from edgetrain.sdk.models.registry import find_model
-from edgetrain.stores.fleet.rollouts import Rollouts
 from edgetrain.tables import Columns, Number
 from tests.helpers.fakes.trainers import ONNX_EXPORT, TRAINER, X, session_of, simulated, write_graph
 from training_jobs.serve.pool import load_pool
@@ -70,9 +70,9 @@ def spec_of(shape: tuple | None = (3,), labels: tuple = ABC, y: tuple = (), **fi
     )
 
 
-def predictor_of(folder: Path, spec: TaskSpec, *graph) -> Predictor:
+def predictor_of(folder: Path, spec: TaskSpec, *graph, image=None) -> Predictor:
     (exported := folder / "exported").mkdir()
-    files = served_files(write_graph(exported, *graph), spec)
+    files = served_files(write_graph(exported, *graph), spec, image)
     shutil.rmtree(exported)
     for name, body in (files | {keys.SPEC_FILE: spec.model_dump_json().encode()}).items():
         (folder / name).write_bytes(body)
@@ -225,10 +225,14 @@ def test_an_attached_model_is_served_and_the_version_stays_as_it_was(tmp_path: P
     for found in (served, on_device, models.predict("toy", X)):
         np.testing.assert_allclose(found.values, softmax(ANSWERS), atol=1e-6)
 
-    with pytest.raises(ModelNotFound, match="devices keep their model"):
-        Rollouts(None, store, None, None).roll_out(whole, 100)
-    with pytest.raises(ReleaseRefused, match="devices keep their model"):
-        wanted_files(whole)
+    assert {entry.name for entry in wanted_files(whole)} == {
+        keys.ONNX_FILE,
+        keys.ONNX_SPEC_FILE,
+        keys.SELF_TEST_FILE,
+        keys.SPEC_FILE,
+    }
+    with pytest.raises(ReleaseRefused, match=r"models rollout FILE\.py 1"):
+        wanted_files(find_model(session.federation, "toy", 1))
 
     assert models.verify("toy").intact
     store.put(next(entry.key for entry in whole.files if entry.name == keys.ONNX_FILE), b"other")
@@ -264,3 +268,21 @@ def test_a_graph_is_attached_only_if_it_answers_as_its_trainer(tmp_path, source,
     assert session.federation.models.find(keys.model_file("toy", 1, keys.ONNX_SPEC_FILE)) is None
     with pytest.raises(UsageError, match="has failed its check"):
         edgetrain.predict(tmp_path / "run", X)
+
+
+@pytest.mark.parametrize("sides", [[1, 3, 2, 4], ["batch", 2, 4, 3], [3, 2, 4], ["n", "c", "h", "w"]])
+def test_a_graph_with_an_image_input_gets_the_scaled_centre_of_an_image(tmp_path, sides):
+    image = ImageInput(size=(2, 4), resize=4, mean=(0.1, 0.2, 0.3), std=(0.5,))
+    steps = [("Flatten", None, {"axis": 0}), ("MatMul", kernel := np.random.default_rng(0).normal(size=(24, 3)) / 5)]
+    predictor = predictor_of(tmp_path, spec_of(None), sides, steps, image=image)
+    pixels = np.random.default_rng(1).integers(256, size=(4, 8, 3), dtype=np.uint8)
+    scaled = (pixels[1:3, 2:6] / 255 - image.mean) / 0.5
+    arranged = scaled if sides[-1] == 3 else scaled.transpose(2, 0, 1)
+    assert (predictor.interface.takes, predictor.interface.shape) == ("pictures", (2, 4, 3))
+    np.testing.assert_allclose(predictor.predict([pixels]).values[0], softmax(arranged.ravel() @ kernel), atol=1e-6)
+    assert predictor.predict([np.zeros((1, 4000, 3), np.uint8)]).values.shape == (1, 3)
+
+
+def test_an_image_input_has_to_fit_its_graph(tmp_path):
+    with pytest.raises(ProgramInvalid, match=r"such as \[1, 3, 8, 8\]"):
+        predictor_of(tmp_path, spec_of(None), [1, 3, 2, 4], ["Flatten"], image=ImageInput(size=(8, 8)))

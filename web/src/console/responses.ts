@@ -426,6 +426,13 @@ export const TaskDefaults = record({
 });
 export type TaskDefaults = Read<typeof TaskDefaults>;
 
+export const OwnSetting = record({
+  name: anyText,
+  allowed: anyText,
+  default: anyText,
+});
+export type OwnSetting = Read<typeof OwnSetting>;
+
 export const StartableTask = record({
   task: anyText,
   title: anyText,
@@ -434,6 +441,7 @@ export const StartableTask = record({
   budget: optional(TaskBudget),
   sites: listOf(anyText),
   defaults: TaskDefaults,
+  tunable: orElse(listOf(OwnSetting), []),
 });
 export type StartableTask = Read<typeof StartableTask>;
 

@@ -56,6 +56,12 @@ export const InputColumn = record({
 });
 export type InputColumn = Read<typeof InputColumn>;
 
+export const ImageFit = record({
+  resize: optional(number),
+  interpolation: orElse(oneOf("bilinear", "bicubic"), "bilinear"),
+});
+export type ImageFit = Read<typeof ImageFit>;
+
 export const ServedTask = record({
   task: anyText,
   title: anyText,
@@ -68,6 +74,7 @@ export const ServedTask = record({
   steps: listOf(number),
   x_range: optional(listOf(number)),
   ink: optional(listOf(number)),
+  fit: optional(ImageFit),
   example: optional(fields),
   most_instances: number,
   version: number,

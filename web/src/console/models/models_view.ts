@@ -102,9 +102,9 @@ class ModelView {
     const tool = (text: string, work: () => Promise<void>) =>
       screen.button(text, work, { label: `${text}: version ${row.version}` });
     const has = (file: string) => row.files.some(({ name }) => name === file);
-    const isUsable = has("model.tflite");
     // If a trainer's version has no model.onnx yet, the API's refusal says how it gets one.
-    const mayPromote = screen.rights.operates && (isUsable || has("trainer.tar.gz")) && !row.uses.includes("served");
+    const isUsable = has("model.tflite") || has("trainer.tar.gz");
+    const mayPromote = screen.rights.operates && isUsable && !row.uses.includes("served");
     return make(
       "div",
       {},

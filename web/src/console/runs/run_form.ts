@@ -28,6 +28,9 @@ export class RunForm {
     epochs: optionalNumber("", "1", "1"),
     batch_size: optionalNumber("", "1", "1"),
   };
+  /** The settings that the task's trainer declares, by their names. */
+  #tunable = new Map<string, HTMLInputElement>();
+  readonly #tuning = group("");
   // A larger seed would reach the service as another number.
   readonly #seed = Object.assign(optionalNumber("", "0", "1"), { max: String(Number.MAX_SAFE_INTEGER) });
   readonly #budget = optionalNumber("no limit");
@@ -74,6 +77,7 @@ export class RunForm {
         field("Budget in dollars", this.#budget, "The run ends before it would cost more."),
         tick("Serve the result if it is no worse than the live version", this.#promote),
       ),
+      this.#tuning,
       group(
         "Clients",
         field("Who trains", this.#who),
@@ -127,6 +131,9 @@ export class RunForm {
           .filter(([name, { value }]) => value !== "" && this.#chosen.defaults.client.has(name))
           .map(([name, { valueAsNumber }]) => [name, valueAsNumber]),
       ),
+      tunable: Object.fromEntries(
+        [...this.#tunable].map(([name, { value }]) => [name, value.trim()]).filter(([, value]) => value !== ""),
+      ),
       carried: this.#carried?.ticked ?? [],
     };
   }
@@ -165,6 +172,7 @@ export class RunForm {
       [this.#strategy, earlier.strategy],
       [this.#rounds, earlier.rounds],
       ...Object.entries(this.#client).map(([name, control]) => [control, earlier.client[name] ?? null] as const),
+      ...[...this.#tunable].map(([name, control]) => [control, earlier.tunable[name] ?? null] as const),
       [this.#seed, earlier.seed],
       [this.#budget, earlier.budget],
       [this.#who, sites === null ? "clients" : "sites"],
@@ -194,6 +202,18 @@ export class RunForm {
     );
   }
 
+  #offerTunable(): void {
+    const { tunable } = this.#chosen;
+    this.#tunable = new Map();
+    const fields = tunable.map(({ name, allowed, default: usual }) => {
+      const control = make("input", { placeholder: `${usual} (default)` });
+      this.#tunable.set(name, control);
+      return field(name, control, `Enter ${allowed}.`);
+    });
+    fill(this.#tuning, make("legend", {}, "The trainer's own settings"), ...fields);
+    this.#tuning.hidden = tunable.length === 0;
+  }
+
   /** Offer the defaults and the clients of the selected task. */
   #fitTask(): void {
     const { title, clients, sites, budget, defaults, has_trainer: hasTrainer } = this.#chosen;
@@ -203,6 +223,7 @@ export class RunForm {
       const value = defaults.client.get(name) ?? null;
       control.placeholder = value === null ? "not used by default" : `${value} (default)`;
     }
+    this.#offerTunable();
     const imported = hasTrainer ? 0 : Math.min(clients, 10);
     const spent =
       budget === null ? "" : ` It has spent epsilon ${plain(budget.spent)} of its budget of ${plain(budget.epsilon)}.`;

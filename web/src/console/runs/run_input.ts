@@ -30,6 +30,8 @@ export interface Choices {
   readonly seed: number | null;
   /** The clients' settings that replace the task's, by their names in `client`. */
   readonly client: Readonly<Record<string, number>>;
+  /** A trainer's own settings that replace their defaults, as they were typed. */
+  readonly tunable: Readonly<Record<string, string>>;
   /** Settings of an earlier run that have no field. */
   readonly carried: readonly Setting[];
 }
@@ -38,6 +40,7 @@ export function inputOf(choices: Choices): object {
   const { task, name, rounds, strategy, sites, imported, devices, testers, waitSeconds, privacy, clipNorm, budget } =
     choices;
   const clients = devices === 0 ? { clients_per_round: imported } : { cohort: { lambda: imported, device: devices } };
+  const client = { ...choices.client, ...(Object.keys(choices.tunable).length > 0 && { tunable: choices.tunable }) };
   const chosen = {
     task,
     rounds,
@@ -55,7 +58,7 @@ export function inputOf(choices: Choices): object {
     ...(choices.promote && { promote: true }),
     ...(budget !== null && { budget_dollars: budget }),
     ...(choices.seed !== null && { seed: choices.seed }),
-    ...(Object.keys(choices.client).length > 0 && { client: choices.client }),
+    ...(Object.keys(client).length > 0 && { client }),
   };
   return choices.carried.reduce<Fields>((input, { path, value }) => withDefault(input, path, value), chosen);
 }
@@ -73,6 +76,7 @@ export function choicesOf(input: Fields, fields: readonly string[]): Choices {
   const privacy = ["privacy", "example_privacy"].find((name) => name in input) ?? "";
   const clipNorm = take<unknown>(`${privacy}.clip_norm`, null); // an empty field means "adaptive"
   const given = fields.filter((name) => rest.has(`client.${name}`));
+  const own = [...rest.values()].filter(({ path }) => path[0] === "client" && path[1] === "tunable");
   return {
     task: take("task", ""),
     name: "",
@@ -91,6 +95,7 @@ export function choicesOf(input: Fields, fields: readonly string[]): Choices {
     budget: take("budget_dollars", null),
     seed: take("seed", null),
     client: Object.fromEntries(given.map((name) => [name, take(`client.${name}`, 0)])),
+    tunable: Object.fromEntries(own.map(({ path }) => [path[2], String(take(path.join("."), ""))])),
     carried: [...rest.values()],
   };
 }
