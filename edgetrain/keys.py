@@ -162,6 +162,7 @@ SELF_TEST_FILE: Final = "self_test.json"
 #: In a download: all weights of a trainer, in their own types.
 STATE_DICT_FILE: Final = "state_dict.safetensors"
 #: What a trainer's `export` writes in place of `MODEL_FILE`, and the record that attaches it to a published version.
+ACCESS_FILE: Final = "access.json"
 ONNX_FILE: Final = "model.onnx"
 ONNX_SPEC_FILE: Final = "onnx.json"
 GOLDEN_FILE: Final = "golden.jpg"  # the image of a detector's self-test

@@ -71,6 +71,7 @@ CODES: Final[dict[str, Meaning]] = {
         "The code is unknown, already used, cancelled or expired, the device's key was revoked, or a site cannot be woken.",
     ),
     "not_a_device": Meaning(FORBIDDEN, "The route is for devices, and the caller is a site."),
+    "version_closed": Meaning(FORBIDDEN, "Only operators may download this version, until one opens it."),
     "not_a_site": Meaning(FORBIDDEN, "The route is for sites, and the caller is a device."),
     "not_rolled_out": Meaning(NOT_FOUND, "No version of the task has been rolled out to this device yet."),
     "upgrade_needed": Meaning(

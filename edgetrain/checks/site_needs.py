@@ -25,7 +25,7 @@ from edgetrain.contracts.privacy.examples import MOST_EXAMPLE_EPSILON, SAMPLING_
 from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.example_settings import private_steps, with_example_privacy
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.site_budgets import Steps, default_noise, epsilon_after, measurement
 
 Declared = Mapping[str, SiteDeclaration]
@@ -89,7 +89,7 @@ def _default_privacy(
         raise PrivacyBudgetSpent(f"sites: {by_cause(causes)}: leave out such sites; or {RAISE}")
     step = ExamplePrivacy(clip_norm=1, noise_multiplier=max(filter(None, noises.values())), sampling_rate=rate)
     delta = min(DEFAULT_DELTA, *(budget.delta for budget in budgets.values()))
-    epsilon = min(example_epsilon([(step, steps)], delta), MOST_EXAMPLE_EPSILON)
+    epsilon = min(compute_rdp_epsilon([(step, steps)], delta), MOST_EXAMPLE_EPSILON)
     return ExamplePrivacySettings(
         epsilon=float(SHOWN.create_decimal_from_float(epsilon)), delta=delta, sampling_rate=rate
     )

@@ -514,6 +514,13 @@ class Manifest(Contract):
         return tuple(self.lineage.get(CLIENT_MEANS, self.metrics if self.has_trainer else ()))
 
 
+class VersionAccess(Contract):
+    """`access.json`: an operator's decision whether everybody who can sign in may download a version."""
+
+    is_open: bool
+    decided_at: str
+
+
 class ServedPointer(Contract):
     """`served.json`: the version of a task that its endpoint serves, as it was promoted (docs/adr/0008)."""
 

@@ -36,8 +36,8 @@ NETWORKS: Final = (
     Network(15_000, (128, 128), steps=120, batch=32, learning_rate=0.05, momentum=0.7),
 )
 #: For DP-SGD, where each further weight and step gets noise (`python -m benchmarks.site_budgets FOLDER --choose`).
-FOR_NOISE: Final = Network(0, (), steps=30, batch=20, learning_rate=0.3)
-NOISY_ROUNDS: Final = 10
+FOR_NOISE: Final = Network(0, (), steps=2, batch=limits.WHOLE_BATCH, learning_rate=1.5)
+NOISY_ROUNDS: Final = 25
 #: A client's steps in a round are at least about its network's, and at most about MOST_STEPS, within the limits of epochs and batches.
 #: The weight decay is DECAY divided by the root of the number of rows.
 MOST_STEPS: Final = 200
@@ -304,11 +304,11 @@ def _choose_weight_decay(survey: TableSurvey) -> float:
 
 def _noisy_client_source() -> str:
     """Return the settings for DP-SGD. `clip_norm` keeps the steps as short in a run without noise."""
-    return f"""# A linear model and few steps suit noise on a few hundred rows. With thousands, try a hidden layer and more rounds.
+    return f"""# A linear model and a few steps on all rows suit noise on a few hundred. With thousands, try a hidden layer and more steps.
 run_defaults = RunDefaults(rounds={NOISY_ROUNDS})
 client = ClientSettings(
     steps={FOR_NOISE.steps},
-    batch_size={FOR_NOISE.batch},
+    batch_size={FOR_NOISE.batch:_},
     optimizer="sgd",
     learning_rate={FOR_NOISE.learning_rate},
     clip_norm=1.0,

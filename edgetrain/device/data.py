@@ -16,11 +16,11 @@ from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, own_test_set
 from edgetrain.errors import DataFileInvalid, TicketDeclined
 from edgetrain.owner.data import as_setting, examples_in, folder_of, read_by_trainer
+from edgetrain.owner.results import check_nothing_removed, hash_versions, list_versions
 from edgetrain.runtime.own_data import OwnData
 from edgetrain.runtime.programs import Program
 from edgetrain.support.cores import limited_to
 from edgetrain.support.memory import usable_memory
-from edgetrain.text.folders import files_below
 from edgetrain.text.printable import shortened
 from edgetrain.text.remarks import Remarks
 
@@ -66,7 +66,7 @@ class DataFolder:
         self._told, self._decoded = set[str](), Decoded()
         self._read: tuple[TaskSpec, ClientExamples] | None = None
         self._may_be_own, self._is_own, self._cores = may_be_own, False, cores
-        self._marks = self._look()
+        self._marks = list_versions(self._path)
         try:
             with limited_to(cores):
                 self._open(None)
@@ -78,10 +78,19 @@ class DataFolder:
     def __len__(self) -> int:
         return self._count
 
+    @property
+    def sha256(self) -> str:
+        """The hash of the versions of the files that the examples come from."""
+        return hash_versions(self._versions)
+
+    def check_current(self) -> None:
+        """Raise `WorkRefused` if one of those files has been deleted or shortened since."""
+        check_nothing_removed(self._versions, list_versions(self._path))
+
     def refresh(self) -> None:
-        """Read changed files. If one is invalid, report it once and keep the previous data."""
+        """Read changed files. If one is invalid, report it once and keep the previous data, as long as their files last."""
         try:
-            marks = self._look()
+            marks = list_versions(self._path)
             if marks != self._marks:
                 self._marks = marks
                 with limited_to(self._cores):
@@ -156,7 +165,7 @@ class DataFolder:
         elif not self._is_own:
             with for_the_owner(self._words):
                 self._count = len(self._marks) if self._may_be_own and self._marks else self._counted(folder)
-        self._folder = folder
+        self._folder, self._versions = folder, self._marks
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
         self._check_room(folder, spec)
@@ -214,13 +223,3 @@ class DataFolder:
             if note not in self._told:
                 self._told.add(note)
                 self._say(note)
-
-    def _look(self) -> dict[Path, tuple[int, int]]:
-        marks = {}
-        for path in files_below(self._path) if self._path.is_dir() else [self._path]:
-            try:
-                about = path.stat()
-            except FileNotFoundError:  # deleted meanwhile
-                continue
-            marks[path] = about.st_mtime_ns, about.st_size
-        return marks

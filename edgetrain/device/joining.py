@@ -84,7 +84,8 @@ class Participant:
         """Do the available work. Return the seconds to wait if there was none."""
         self._data.refresh()
         terms = self._terms
-        examples = HIDDEN_EXAMPLES if terms.policy.max_epsilon else min(len(self._data), limits.DEFAULT_MAX_EXAMPLES)
+        examples = min(terms.rules.declared_examples or len(self._data), limits.DEFAULT_MAX_EXAMPLES)
+        examples = HIDDEN_EXAMPLES if terms.policy.max_epsilon else examples
         availability = self._machine.availability(examples)
         lacking = self._machine.lacks(self._only_when, availability)
         if lacking is not None:

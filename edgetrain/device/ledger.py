@@ -1,12 +1,13 @@
 """Let a device's spent privacy follow it from one audit log to the next, and begin with the `privacy.json` of earlier versions.
 
-Each update is charged in one log: that of the policy's file, or else that in the device's folder. `ledger.json` names the last one.
+Each update is charged in one log: that of the policy's file, or else that in the device's folder. `ledger.json` names the last one, and
+has a copy of the device's totals, so that no move or deletion of a policy's folder renews a budget.
 """
 
 import hashlib
 import secrets
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Final, TypeVar
@@ -27,6 +28,7 @@ from edgetrain.contracts import (
 from edgetrain.device.disk import Disk, replace_file
 from edgetrain.device.terms import Terms
 from edgetrain.errors import DataInvalid, DeviceLedgerUnusable
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.gaussian import epsilon_at
 from edgetrain.owner.audit import AuditLog
 from edgetrain.owner.ledger import Ledger
@@ -57,10 +59,14 @@ class _Releases(Contract):
 
 
 class _Place(Contract):
-    """The name of this device's part in `Spent.parts`, and the folder of the log that has all of it; None is the device's own."""
+    """The name of this device's part in `Spent.parts`, and the folder of the log that has all of it; None is the device's own.
+
+    `spent` has the part as of that log's last record, or of the one before after a crash. Earlier versions did not write it.
+    """
 
     name: str
     home: str | None
+    spent: Spent | None = None
 
 
 def has_spent(folder: Path) -> bool:
@@ -69,7 +75,7 @@ def has_spent(folder: Path) -> bool:
 
 
 class DeviceLedger(Ledger):
-    """The ledger of a device with `max_epsilon`. All tasks of the device share it, whichever logs they write."""
+    """The ledger of a device with a privacy budget. All tasks of the device share it, whichever logs they write."""
 
     def __init__(self, folder: Path, terms: Terms) -> None:
         super().__init__(DurableFolder(terms.home or folder))
@@ -81,31 +87,56 @@ class DeviceLedger(Ledger):
         """Return the totals, with what the log lacks so far."""
         return self._opened(self._place(), self.log.spent())
 
+    def adopt_log(self) -> None:
+        """Count the log's steps of DP-SGD as this device's at once, also if it gets no work. Earlier versions charged them only there."""
+        if self.log.spent().example_steps:
+            with self._lock():
+                self._carry_over(self._terms.policy.sha256)
+
     def _append(self, record: AuditRecord, charge: Callable[[Spent], Spent]) -> AuditRecord:
         """Charge a record. The log first takes over the balance, so that a crash at any step loses nothing."""
+        with self._lock():
+            self._carry_over(record.policy)
+            stored = super()._append(record, charge)
+            self._save_place()
+            return stored
+
+    def _lock(self) -> AbstractContextManager[None]:
         (lock := self._folder / LOCK_FILE).touch()
-        with locked(lock):
-            if self.spent() != self.log.spent():
-                reason = "with what this device has spent before"
-                self.log.append(
-                    AuditRecord(event="opened", policy=record.policy, reason=reason),
-                    partial(self._opened, self._place()),
-                )
-            if self._place() != (place := _Place(name=self._name, home=self._home)):
-                replace_file(Disk(), self._folder / PLACE_FILE, place.model_dump_json().encode())
-            return super()._append(record, charge)
+        return locked(lock)
+
+    def _carry_over(self, policy_sha256: str) -> None:
+        """Record in this log what it lacks of the device's totals, and make it the device's last one."""
+        if self.spent() != self.log.spent():
+            record = AuditRecord(event="opened", policy=policy_sha256, reason="with what this device has spent before")
+            self.log.append(record, partial(self._opened, self._place()))
+        self._save_place()
+
+    def _save_place(self) -> None:
+        spent, name = self.log.spent(), self._name
+        own = Spent().including(name, spent.parts[name], spent.sums.items())
+        place = _Place(name=name, home=self._home, spent=own.including_steps(name, spent.example_parts.get(name, ())))
+        if place != self._place():
+            replace_file(Disk(), self._folder / PLACE_FILE, place.model_dump_json().encode())
 
     def summary(self) -> str:
         """Return a sentence about what is spent."""
-        spent, policy = self.spent(), self._terms.policy
-        updates = len(self._earlier) + spent.parts[self._name][1]
-        return (
-            f"this device has spent epsilon {epsilon_at(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta "
-            f"{policy.delta:g}, in {updates} update{'' if updates == 1 else 's'}"
-        )
+        spent, policy, amounts = self.spent(), self._terms.policy, []
+        if policy.max_epsilon is not None:
+            updates = len(self._earlier) + spent.parts[self._name][1]
+            amounts.append(
+                f"epsilon {epsilon_at(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta {policy.delta:g}, "
+                f"in {updates} update{'' if updates == 1 else 's'}"
+            )
+        if policy.max_example_epsilon is not None:
+            epsilon = compute_rdp_epsilon(spent.example_steps, policy.delta)
+            amounts.append(f"epsilon {epsilon:.3g} of {policy.max_example_epsilon:g} for each example")
+        return f"this device has spent {', and '.join(amounts)}"
 
     def is_spent_for(self, terms: RoundTerms, spec: TaskSpec) -> bool:
-        """Return whether only the earlier updates leave no room for one with these terms."""
+        """Return whether only the earlier updates leave no room in `max_epsilon` for one with these terms."""
+        if self._terms.policy.max_epsilon is None:
+            return False
         cost, policy = cost_of(terms, self._terms.rules.mask_keeper, spec.parameters), self._terms.policy
         alone, total = (epsilon_at(cost + before, policy.delta) for before in (0, self.spent().cost))
         return alone <= (policy.max_epsilon or 0) < total
@@ -116,7 +147,7 @@ class DeviceLedger(Ledger):
         charged = super()._charged(policy, order, spec, output, spent)
         cost, updates = spent.parts[self._name]
         part = cost + (charged.cost - spent.cost), updates + (charged.cost > spent.cost)
-        return charged.model_copy(update={"parts": {**spent.parts, self._name: part}})
+        return charged.model_copy(update={"parts": {**spent.parts, self._name: part}}).assigning_steps(self._name)
 
     def _opened(self, place: _Place | None, spent: Spent) -> Spent:
         """Return this log's totals with the updates that are only in `privacy.json` or in the device's last log."""
@@ -125,15 +156,20 @@ class DeviceLedger(Ledger):
             rounds = [(keeper_run_of(nonce, run), int(number)) for nonce, run, number in sums]
             spent = spent.including(earlier[0].update_sha256[:16], self._only_earlier, rounds)
         if place is None:
-            return spent.including(self._name, (0.0, 0), ())
+            return spent.including(self._name, (0.0, 0), ()).assigning_steps(self._name)
         home = self._folder if place.home is None else Path(place.home)
         last = spent if place.home == self._home or not home.is_dir() else AuditLog(DurableFolder(home)).spent()
-        if not home.is_dir() or place.name not in last.parts:
+        copies = [last] if home.is_dir() and place.name in last.parts else []
+        copies += [] if place.spent is None else [place.spent]
+        if not copies:
             raise DeviceLedgerUnusable(
                 f"the audit log in {home}, in which this device was charged last, is missing: "
                 f"{REMEDY.format(self._folder / PLACE_FILE)} (the limit can stay if the log has only moved with its policy)"
             )
-        return spent.including(place.name, last.parts[place.name], last.sums.items())
+        for copy in copies:
+            spent = spent.including(place.name, copy.parts[place.name], copy.sums.items())
+            spent = spent.including_steps(place.name, copy.example_parts.get(place.name, ()))
+        return spent.assigning_steps(place.name)
 
     def _place(self) -> _Place | None:
         place = self._read(PLACE_FILE, _Place)

@@ -222,7 +222,8 @@ def _participant(
         say(spent)
     elif has_spent(folder):
         say(
-            "this device has a privacy ledger, but --max-epsilon is missing: its rounds are now neither limited nor recorded"
+            "this device has a privacy ledger, but --max-epsilon or a policy's budget is missing: "
+            "its rounds are now neither limited nor recorded"
         )
     return Participant(
         api=client,

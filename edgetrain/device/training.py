@@ -49,6 +49,7 @@ from edgetrain.federated.protocol.features import declining
 from edgetrain.owner import layout, rules
 from edgetrain.owner.handing_over import about_of, find_output, model_order, order_of, program_of, write_output
 from edgetrain.owner.ledger import Ledger
+from edgetrain.owner.results import bind_to_data, bind_to_policy
 from edgetrain.owner.turn import Turns
 from edgetrain.runtime.programs import Load
 from edgetrain.runtime.trainers.thread_limits import libraries_limited_to
@@ -93,7 +94,7 @@ class Trainer:
     """Works on tickets within the owner's `terms`, in the device's `folder`. It uses at most `cores`. `clock` must be monotonic.
 
     With a policy's file or a privacy limit, nothing leaves before the audit log has it. A result stays on the disk until the API has
-    answered, so that a restarted device sends the same bytes.
+    answered, so that a restarted device sends the same bytes, unless its policy or its data have changed.
     """
 
     def __init__(
@@ -128,13 +129,17 @@ class Trainer:
             lambda _: delivery,
             constant_box=True,
         )
-        self._limit = None if terms.policy.max_epsilon is None else DeviceLedger(folder, terms)
-        self._ledger = self._limit or (None if terms.home is None else Ledger(DurableFolder(terms.home)))
+        has_budget = terms.policy.max_epsilon is not None or terms.policy.max_example_epsilon is not None
+        self._budgets = DeviceLedger(folder, terms) if has_budget else None
+        self._ledger = self._budgets or (None if terms.home is None else Ledger(DurableFolder(terms.home)))
+        if self._budgets is not None and terms.policy.max_example_epsilon is not None:
+            with usable(self._home):
+                self._budgets.adopt_log()
 
     def spent(self) -> str | None:
         """Return a sentence about the spent privacy, if there is a limit. Raises `DeviceLedgerUnusable` if the ledger is damaged."""
         with usable(self._home):
-            return None if self._limit is None else self._limit.summary()
+            return None if self._budgets is None else self._budgets.summary()
 
     def take_part(self, ticket: Ticket) -> Contribution:
         """Do a ticket's work. A long network failure, or a round that ended early, is not an error. Failed work is handed back.
@@ -225,6 +230,7 @@ class Trainer:
             min(until, began + limits.DOWNLOAD_SECONDS), lambda: self._download(ticket, model)
         )
         asked = ticket.measuring if self.terms.shares_metrics else None
+        self._data.refresh()  # the download may have taken long
         rules.check_own_order(allowed, spec)
         least_tests = None if asked is None else max(asked.least_examples, allowed.min_group)
         if spec.reads_own_data:
@@ -236,6 +242,7 @@ class Trainer:
             raise TicketDeclined("this device has no test set whose metrics it shares")
         terms = terms.model_copy(update={"wants_metrics": terms.wants_metrics and can_measure})
         order = order_of(ticket.ticket, ticket.client, terms, model, until)
+        order = bind_to_data(bind_to_policy(order, self.terms.policy), self._data.sha256)
 
         def take_turn() -> tuple[SiteOutput, bytes]:
             done.num_examples = (
@@ -247,7 +254,7 @@ class Trainer:
                 base,
                 examples,
                 allowed,
-                hides_failures=self._limit is not None,
+                hides_failures=self.terms.policy.max_epsilon is not None,
                 deadline=until,
                 clock=lambda: self._clock() if beats.refused is None else math.inf,
                 note=done.notes.append,
@@ -264,7 +271,7 @@ class Trainer:
             raise beats.refused or error from None
         finally:
             with usable(self._home):
-                done.is_last = self._limit is not None and self._limit.is_spent_for(ticket, spec)
+                done.is_last = self._budgets is not None and self._budgets.is_spent_for(ticket, spec)
         if not spec.counts_own_data:  # also for a stored result
             done.tested = 0 if output.result.tally is None else len(examples.test_x)
         elif terms.wants_metrics and output.result.tally is None:
@@ -296,6 +303,7 @@ class Trainer:
                     write_output(self._store, order.result, *result)
             else:
                 done.notes.append("this ticket's result was made before, and was offered again without training")
+            self._data.check_current()
             if self._ledger is not None:
                 with usable(self._home):
                     self._ledger.release(policy, order, spec, about, result[0])

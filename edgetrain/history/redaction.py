@@ -74,8 +74,7 @@ def redact_run(facts: RunFacts) -> RunFacts:
     model = facts.rounds[-1].model_privacy if facts.rounds else None
     return replace(
         facts,
-        cause=facts.cause
-        and f"the message may be about a client's data; the operator finds it with: edgetrain runs show {facts.run_id}",
+        cause=redact_cause(facts.record, facts.cause),
         record=redact_record(facts.record),
         data=_index(facts.data),
         rounds=tuple(redact_round(facts.record, round_) for round_ in facts.rounds),
@@ -84,6 +83,13 @@ def redact_run(facts: RunFacts) -> RunFacts:
         head_sha256=None,
         conditions=conditions_of_run(facts.record, model, facts.data),
     )
+
+
+def redact_cause(run: RunRecord, cause: str | None) -> str | None:
+    """Return the message of a run's error for the API and for reports. That of a private run may tell what its epsilon does not cover."""
+    if not cause or run.input.privacy is None:
+        return cause
+    return f"the message may be about a client's data; the operator finds it with: edgetrain runs show {run.run_id}"
 
 
 def redact_record(run: RunRecord) -> RunRecord:

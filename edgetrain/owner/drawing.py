@@ -15,7 +15,7 @@ from edgetrain.errors import DataInvalid, WorkRefused
 from edgetrain.owner import layout
 from edgetrain.runtime.own_data import Inputs, OwnData
 from edgetrain.runtime.private_steps import secret_draws
-from edgetrain.runtime.steps import EvenBatches, Rows
+from edgetrain.runtime.steps import DeclaredSize, EvenBatches, Rows
 from edgetrain.runtime.updates import OwnChoices, sample_for
 from edgetrain.stores.base import ObjectStore
 
@@ -73,7 +73,7 @@ def drawn_for(
 ) -> Drawn:
     """Return what a round trains on. `own_draws` is called only if the order is secret."""
     if terms.settings.example_privacy is not None:
-        return _for_noise(terms, examples)
+        return _for_noise(terms, examples, rules.declared_examples)
     count = len(examples.x)
     if rules.order == "seed":
         rows = sample_for(terms, count)
@@ -97,21 +97,23 @@ def check_sample(x: Inputs, count: int) -> None:
         )
 
 
-def _for_noise(terms: RoundTerms, examples: ClientExamples) -> Drawn:
+def _for_noise(terms: RoundTerms, examples: ClientExamples, declared: int | None) -> Drawn:
     """Return one row of each person, so that the epsilon of an example is that of a person.
 
     Above `max_examples` each is drawn less often. In a sample of a fixed size, one more person would push out another.
+    With a `declared` number of examples, nothing but the noisy sums depends on the true one.
     """
     rows = None if examples.persons is None else one_of_each(examples.persons)
-    count = len(examples.x if rows is None else rows)
+    count = declared or len(examples.x if rows is None else rows)
     counted = min(count, terms.max_examples)
-    return _taken(examples, rows, OwnChoices(counted, changed=partial(_thinned, share=counted / count)))
+    return _taken(examples, rows, OwnChoices(counted, changed=partial(_thinned, count=count, share=counted / count)))
 
 
-def _thinned(settings: ClientSettings, share: float) -> ClientSettings:
+def _thinned(settings: ClientSettings, count: int, share: float) -> ClientSettings:
+    """Return the settings of DP-SGD for `count` examples, at this share of its sampling rate."""
     privacy = settings.example_privacy
     lower = privacy and privacy.model_copy(update={"sampling_rate": privacy.sampling_rate * share})
-    return settings.model_copy(update={"example_privacy": lower})
+    return DeclaredSize.model_construct(**(dict(settings) | {"example_privacy": lower, "examples": count}))
 
 
 def _taken(examples: ClientExamples, rows: Rows | None, choices: OwnChoices) -> Drawn:

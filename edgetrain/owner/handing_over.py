@@ -3,7 +3,6 @@
 import hashlib
 from collections.abc import Callable
 from functools import cached_property
-from typing import Final
 
 from edgetrain import limits
 from edgetrain.contracts import (
@@ -14,7 +13,6 @@ from edgetrain.contracts import (
     SentUpdate,
     SiteOrder,
     SiteOutput,
-    SitePolicy,
     SiteTerms,
     StoredFile,
     TaskFile,
@@ -25,12 +23,8 @@ from edgetrain.contracts import (
 from edgetrain.errors import DataInvalid, ObjectNotFound, WorkRefused
 from edgetrain.federated.headers import ByteSource
 from edgetrain.owner import layout
-from edgetrain.owner.rules import noise_of_metrics
 from edgetrain.stores.base import ObjectStore, Record, parse_record
 from edgetrain.support.pieces import Pieces
-
-#: A task's settings that say only whether work is allowed, and not what its result has.
-CHECKED_FOR_EACH_TICKET: Final = {"programs", "strategies", "trainers", "mask_keeper", "min_sites", "rounds_per_day"}
 
 
 def program_of(work: Ticket | ModelOrder) -> str:
@@ -58,13 +52,6 @@ def order_of(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | Non
     parts += [] if model is None or model.last_update is None else [model.last_update.sha256]
     name = hashlib.sha256("\n".join(parts).encode()).hexdigest()
     return SiteOrder(ticket=ticket, result=name, site=client, terms=terms, model=model, deadline=deadline)
-
-
-def under_policy(order: SiteOrder, policy: SitePolicy) -> SiteOrder:
-    """Return the order with a name for its result that changes with the rules for its content, so that none outlives them."""
-    rules = policy.tasks[order.terms.task].model_dump_json(exclude=CHECKED_FOR_EACH_TICKET, exclude_defaults=True)
-    parts = [order.result, rules, repr(noise_of_metrics(policy, order.terms))]
-    return order.model_copy(update={"result": hashlib.sha256("\n".join(parts).encode()).hexdigest()})
 
 
 def about_of(attempt: str, terms: SiteTerms, work: Ticket | ModelOrder | None, spec: StoredFile | None) -> AuditedWork:
@@ -112,9 +99,9 @@ def read_order(store: ObjectStore, attempt: str) -> tuple[SiteOrder, bytes]:
     return _read(store, layout.order(attempt), SiteOrder)
 
 
-def write_output(store: ObjectStore, name: str, output: SiteOutput, update: bytes = b"") -> None:
-    """Store an output, unless there is one with this name."""
-    store.put_once(layout.output(name), Pieces([head_of(output), update]))
+def write_output(store: ObjectStore, name: str, output: SiteOutput, update: bytes = b"") -> bool:
+    """Store an output unless there is one with this name, and return whether it was stored."""
+    return store.put_once(layout.output(name), Pieces([head_of(output), update])).created
 
 
 def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | None:
@@ -123,6 +110,20 @@ def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | Non
         return _read(store, layout.output(name), SiteOutput)
     except ObjectNotFound:
         return None
+
+
+def open_result(
+    store: ObjectStore, order: SiteOrder, attempt: str
+) -> tuple[SiteOrder, tuple[SiteOutput, bytes | ByteSource] | None]:
+    """Return the result that an attempt has made, or has found to be of the current data; and the order with that result's name."""
+    found = open_output(store, order.result)
+    if found is None or found[0].attempt == attempt:
+        return order, found
+    try:
+        name = store.get(layout.confirmed(attempt)).decode()
+    except ObjectNotFound:
+        return order, None
+    return order.model_copy(update={"result": name}), found if name == order.result else open_output(store, name)
 
 
 def open_order(store: ObjectStore, attempt: str) -> SiteOrder:

@@ -68,6 +68,11 @@ def begun(attempt: str) -> str:
     return f"{OUTBOX}{attempt}-begun"
 
 
+def confirmed(attempt: str) -> str:
+    """Return the key whose object names the result of an attempt that has found an earlier one under its order's name."""
+    return f"{OUTBOX}{attempt}-result"
+
+
 def notes(attempt: str) -> str:
     """Return the key of the owner's notes about an attempt."""
     return f"{NOTES}{attempt}.json"

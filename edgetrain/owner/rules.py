@@ -24,7 +24,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.privacy.example_settings import uncovered
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.gaussian import epsilon_at
 from edgetrain.federated.privacy.site_budgets import measurement, metrics_noise
 from edgetrain.owner import layout
@@ -195,7 +195,7 @@ def charge(policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[
             steps[terms.settings.example_privacy] += terms.settings.steps or 0
         if policy.max_example_epsilon is not None:
             _check_budget(
-                "max_example_epsilon", policy.max_example_epsilon, example_epsilon(steps.items(), policy.delta)
+                "max_example_epsilon", policy.max_example_epsilon, compute_rdp_epsilon(steps.items(), policy.delta)
             )
         if policy.max_epsilon is not None:
             spent = _with_noise(
@@ -212,7 +212,10 @@ def counted(spent: Spent, day: str, task: str) -> Spent:
 
 def noise_of_metrics(policy: SitePolicy, terms: SiteTerms) -> float | None:
     """Return the noise with which this work measures a model, or None. Each measurement is charged, so only a run's last model gets one."""
-    return metrics_noise(policy, terms.task) if terms.work == "evaluate" and terms.wants_metrics else None
+    if terms.work != "evaluate" or not terms.wants_metrics:
+        return None
+    # In a sum with exact tallies, this site's zeros would leave the other places to the other sites alone.
+    return metrics_noise(policy, terms.task) if terms.masks is None or terms.wants_noisy_tally else None
 
 
 def draws_noise(policy: SitePolicy, order: SiteOrder) -> bool:
@@ -228,7 +231,7 @@ def charge_metrics(policy: SitePolicy, spent: Spent, terms: SiteTerms, spec: Tas
     if not measured or policy.max_example_epsilon is None:
         return spent
     steps = Counter(dict(spent.example_steps)) + Counter(dict(measured))
-    _check_budget("max_example_epsilon", policy.max_example_epsilon, example_epsilon(steps.items(), policy.delta))
+    _check_budget("max_example_epsilon", policy.max_example_epsilon, compute_rdp_epsilon(steps.items(), policy.delta))
     return spent.model_copy(update={"example_steps": tuple(steps.items())})
 
 

@@ -33,6 +33,7 @@ from edgetrain.runtime.metrics import tallies
 from edgetrain.runtime.metrics.noisy_tallies import noisy_tally_of
 from edgetrain.runtime.own_data import after_round, as_array
 from edgetrain.runtime.programs import Load, Program, SelfTrainingProgram, check_named, on_usable_cores
+from edgetrain.runtime.steps import count_for_dp_sgd
 from edgetrain.runtime.updates import Tensors, empty_update, make_update
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.client_states import ClientStates
@@ -126,6 +127,8 @@ class Turns:
                 )
             except ModelDiverged as error:
                 note(f"No metrics are shared: {error}")
+        if order.terms.wants_noisy_tally and result.tally is not None:
+            metrics_noise = 0.0  # the exact tally is replaced by its right and wrong answers
         if metrics_noise is not None:
             result = result.model_copy(
                 update={"tally": _with_noise(program, base, examples, order, metrics_noise, note)}
@@ -147,7 +150,8 @@ class Turns:
             if program.spec.counts_own_data:
                 choices = replace(choices, accepted=partial(_accepted, allowed, model.terms, note))
             else:
-                rules.check_examples(allowed, choices.changed(model.terms.settings), len(x), persons)
+                settings = choices.changed(model.terms.settings)
+                rules.check_examples(allowed, settings, count_for_dp_sgd(settings, len(x)), persons)
             update = make_update(
                 program,
                 base,

@@ -26,7 +26,7 @@ from edgetrain.runtime.optimizers import Optimizer, optimizer_of
 from edgetrain.runtime.own_data import Inputs, as_array
 from edgetrain.runtime.private_steps import NoisyGradients, secret_draws
 from edgetrain.runtime.saved_features import SavedFeatures
-from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches
+from edgetrain.runtime.steps import Batch, Correction, Part, Rows, Rule, batches, count_for_dp_sgd
 from edgetrain.runtime.viewed import Viewed
 from edgetrain.runtime.weighting import Weighting, weighting_of
 
@@ -292,7 +292,11 @@ class TrainingProgram:
         if (reason := uncovered(self.spec, settings)) is not None:
             raise DataInvalid(reason)
         privacy = settings.example_privacy
-        return None if privacy is None else NoisyGradients(privacy, self.spec.weights, examples)
+        return (
+            None
+            if privacy is None
+            else NoisyGradients(privacy, self.spec.weights, count_for_dp_sgd(settings, examples))
+        )
 
     def _project(self) -> None:
         """Apply the constraints of the weights that have some."""

@@ -124,6 +124,17 @@ class EvenBatches(ClientSettings):
         return cls.model_construct(**(dict(settings) | changed))
 
 
+class DeclaredSize(ClientSettings):
+    """Settings with which DP-SGD divides its sums as if there were so many `examples`, whatever their number. They are never sent."""
+
+    examples: int
+
+
+def count_for_dp_sgd(settings: ClientSettings, examples: int) -> int:
+    """Return the number by which, times the sampling rate, DP-SGD divides a sum of gradients. `examples` is their true number."""
+    return settings.examples if isinstance(settings, DeclaredSize) else examples
+
+
 def batches(examples: int, settings: ClientSettings, rng: np.random.Generator) -> Iterator[Rows]:
     """Yield the row numbers of each batch.
 

@@ -39,12 +39,13 @@ from edgetrain.owner.handing_over import (
     model_order,
     open_order,
     open_output,
+    open_result,
     order_of,
     parse_spec,
     program_of,
-    under_policy,
 )
 from edgetrain.owner.ledger import Ledger
+from edgetrain.owner.results import bind_to_policy
 from edgetrain.site import membership, peers
 from edgetrain.site.declaring import Declaring
 from edgetrain.site.downloads import Downloads
@@ -133,8 +134,7 @@ class Courier:
         )
         ticket, model = order.ticket, order.model
         about = about_of(attempt, order.terms, model, None if model is None else model.spec)
-        if (found := open_output(self._store, order.result)) is not None:
-            self._charge_failure(policy, order, about)
+        order, found = open_result(self._store, order, attempt)
         found = found or open_output(self._store, attempt)
         try:
             # The owner's changes hide how the work has ended, and leave its masks unused.
@@ -175,21 +175,13 @@ class Courier:
 
     def settle(self, policy: SitePolicy, attempt: str) -> None:
         """Record and charge an attempt whose process has ended before `send`, unless the log has it. The operator gets no answer."""
-        order = open_order(self._store, attempt)
-        found = open_output(self._store, order.result)
+        order, found = open_result(self._store, open_order(self._store, attempt), attempt)
         if not self._ledger.has_charged(attempt) and not (found and self._ledger.has_charged(order.result)):
             found = found or open_output(self._store, attempt)
             about = about_of(attempt, order.terms, order.model, None if order.model is None else order.model.spec)
             reason = "the process has ended during this work"
             record = AuditRecord(event="interrupted", policy=policy.sha256, about=about, reason=reason)
             self._withheld(policy, attempt, order, record, found and found[0])
-
-    def _charge_failure(self, policy: SitePolicy, order: SiteOrder, about: AuditedWork) -> None:
-        """Charge an attempt with noise that has failed, although another has stored a result. Else the luckiest noise would be free."""
-        if rules.draws_noise(policy, order) and (failure := open_output(self._store, about.attempt)) is not None:
-            reason = "this attempt has failed, and another one for the same work has a result"
-            record = AuditRecord(event="refused", policy=policy.sha256, about=about, reason=reason)
-            self._withheld(policy, about.attempt, order, record, failure[0])
 
     def _withheld(
         self, policy: SitePolicy, attempt: str, order: SiteOrder, record: AuditRecord, output: SiteOutput | None
@@ -225,7 +217,7 @@ class Courier:
         order = peers.with_seeds(
             self._store, policy, order_of(ticket.ticket, policy.name or "", terms, model, deadline)
         )
-        order = under_policy(order, policy)
+        order = bind_to_policy(order, policy)
         peers.check_repeatable(self._store, policy, order)
         spec = self._spec_of(model)
         order = order.model_copy(update={"is_done": self._ledger.admit(policy, order, spec, self._store)})

@@ -24,7 +24,7 @@ from edgetrain.contracts.sites.descriptions import (
 )
 from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tabular.survey import MOST_WHOLE
-from edgetrain.errors import DataFileInvalid
+from edgetrain.errors import DataFileInvalid, WorkRefused
 from edgetrain.federated.sums.wide_sums import digits_of, products_of, sum_of
 from edgetrain.owner.data import as_setting, tables_of
 from edgetrain.site import identifiers
@@ -79,15 +79,16 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
 
 
 def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group: int) -> npt.NDArray[np.int64]:
-    """Return the counts and sums that a question asks for; zeros if the site has fewer than `min_group` rows.
+    """Return the counts and sums that a question asks for.
 
     Raises:
         DataFileInvalid: see `columns_of`.
+        WorkRefused: the site has fewer than `min_group` rows. Zeros would count as a site, and leave a masked sum to the others.
     """
     with for_the_owner(as_setting):
         tables, columns = _read(folder, options)
         if (rows := sum(map(len, tables))) < min_group:
-            return np.zeros(question.size, np.int64)
+            raise WorkRefused(f"the tables have {rows:,} rows, and min_group is {min_group:,}", code="examples")
         asked = {plain(column.name) for column in question.columns}
         groups = {
             plain(name): _column(name, cells, options, min_group).groups

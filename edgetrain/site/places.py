@@ -1,6 +1,5 @@
 """Open a site's data: below a prefix of a bucket, or in a folder of a server."""
 
-import hashlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,10 +9,10 @@ from botocore.exceptions import ClientError
 
 from edgetrain.contracts import TaskPolicy
 from edgetrain.errors import DataFileInvalid
+from edgetrain.owner.results import hash_versions, list_versions
 from edgetrain.site.mirror import mirror
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.failures import code_of, is_about_key, message_of
-from edgetrain.text.folders import files_below
 from edgetrain.text.paths import from_home
 
 #: Returns the folder with a task's files, and a hash over their versions.
@@ -64,8 +63,7 @@ def in_folders(beside: Path) -> OpenData:
         folder = beside / from_home(rules.data or "")
         if rules.data is None or not folder.is_dir():
             raise DataFileInvalid(f"tasks.{task}.data is {rules.data!r}: expected the folder with the task's files")
-        versions = sorted((str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in files_below(folder))
-        return folder, hashlib.sha256(repr(versions).encode()).hexdigest()
+        return folder, hash_versions(list_versions(folder))
 
     return open_data
 

@@ -1,5 +1,6 @@
 """What a policy leaves the operator able to learn, in the words of the policy's file, `site new` and `site check`."""
 
+import math
 from typing import Final
 
 from edgetrain.contracts import Invitation, SitePolicy, TaskPolicy
@@ -8,6 +9,7 @@ NO_BUDGET: Final = (
     "This site trains without noise, so the operator can reconstruct rows of your data from the models, also with masks. "
     "A privacy budget prevents that (max_example_epsilon; `edgetrain site new --epsilon 8` writes such a policy)"
 )
+ROUND_SIZES: Final = (10, 12, 15, 20, 25, 30, 40, 50, 60, 80, 100)
 NO_KEEPER: Final = "There is no mask keeper, so the operator can read this site's own updates"
 #: Whether the keeper is in the operator's account; None if the invitation does not say.
 KEEPERS: Final = {
@@ -24,6 +26,20 @@ def budget_words(epsilon: float | None, unit: str = "example") -> str:
     return (
         f"This site trains only with noise (DP-SGD), which protects single rows also against the operator. All runs together may spend "
         f"epsilon {epsilon:g} for each {unit}"
+    )
+
+
+def round_size(examples: float) -> int:
+    """Return the next of ten round numbers in each power of ten, for `declared_examples`: 100, 120, 150, 200, ..."""
+    unit = 10 ** max(len(str(math.ceil(examples))) - 2, 0)
+    return int(next(step * unit for step in ROUND_SIZES if step * unit >= examples))
+
+
+def exact_count_words(suggested: int | None) -> str:
+    """Say what a budget without `declared_examples` reveals, and the remedy."""
+    return (
+        "The budget does not cover the exact number of training examples, which shows when a row is added, and can show a value of "
+        f"one row: set declared_examples{' to about their number' if suggested is None else f' = {suggested}'} for this task"
     )
 
 

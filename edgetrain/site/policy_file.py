@@ -4,6 +4,7 @@ import json
 import re
 import textwrap
 import tomllib
+from collections.abc import Mapping
 from datetime import UTC, datetime
 from difflib import get_close_matches
 from pathlib import Path
@@ -120,8 +121,12 @@ def first_policy(
     data_key: str | list[str] | None = None,
     *,
     epsilon: float | None = None,
+    sizes: Mapping[str, int] | None = None,
 ) -> str:
-    """Return the text of a policy for an invitation. `data` has the place of each task's files, and `epsilon` is its budget."""
+    """Return the text of a policy for an invitation. `data` has the place of each task's files, and `epsilon` is its budget.
+
+    `sizes` has the `declared_examples` of the tasks whose data could be counted.
+    """
     shares = ["metrics", "statistics"] if epsilon is None else ["noisy_metrics"]
     defaults = TaskPolicy()
     lines = [
@@ -149,6 +154,7 @@ def first_policy(
             *_set(data=data[name], programs=[task.program] if task.program else []),
             *_trainer(task, in_account=invitation.account is not None),
             *_set(min_examples=defaults.min_examples),
+            *(() if epsilon is None else _declare_size((sizes or {}).get(name))),
             *(OWN_ORDER if has_own_order else _set(min_steps=defaults.min_steps)),
             *_comment(keeper_words(invitation.mask_keeper, invitation)),
             *_set(mask_keeper=invitation.mask_keeper, min_sites=2, rounds_per_day=defaults.rounds_per_day),
@@ -160,6 +166,13 @@ def first_policy(
             OWN_READING if reads else PERSONS,
         ]
     return "\n".join(lines) + "\n"
+
+
+def _declare_size(size: int | None) -> list[str]:
+    comment = (
+        "# About how many training examples there are. It leaves in place of their exact number, which no noise covers."
+    )
+    return [comment, *(_set(declared_examples=size) or ["# declared_examples = 500"])]
 
 
 def _comment(words: str) -> list[str]:

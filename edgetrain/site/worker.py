@@ -11,7 +11,7 @@ import time
 import traceback
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from edgetrain.contracts import (
@@ -27,6 +27,7 @@ from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import (
     DataFileInvalid,
     EdgetrainError,
+    ObjectNotFound,
     RefusalCode,
     UpdateLate,
     WorkRefused,
@@ -35,7 +36,8 @@ from edgetrain.federated import weights
 from edgetrain.federated.masking.tallies import tally_for
 from edgetrain.owner import layout, rules
 from edgetrain.owner.data import read_by_trainer, read_examples
-from edgetrain.owner.handing_over import program_of, read_order, write_output
+from edgetrain.owner.handing_over import open_output, program_of, read_order, write_output
+from edgetrain.owner.results import bind_to_data, check_nothing_removed, list_versions
 from edgetrain.owner.turn import Turns
 from edgetrain.runtime.programs import Load, Program, load_built
 from edgetrain.site import describing
@@ -70,22 +72,52 @@ class Worker:
         self._examples: tuple[object, ClientExamples] | None = None
 
     def work(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
-        """Do an order's work before the time `until`, unless it is done. Of two results for the same work, only the first is kept.
+        """Do an order's work before the time `until`, unless it is done with the current data. Only the first result for them is kept.
 
         Raises:
             TransientError: the site's own storage does not answer.
         """
         order, base = read_order(self._store, attempt)
-        if order.is_done:
-            return
         notes: list[str] = []
         with self._quietly(attempt, notes), self._limited(policy.cores):
-            write_output(
-                self._store,
-                order.result,
-                *self._output(policy, attempt, order, base, min(until, order.deadline), notes),
-            )
+            allowed = self._allowed(policy, order)
+            opened = self._folder_of(order.terms.task, allowed)
+            name = self._find_current(order, opened[1]) if order.is_done else None
+            if name is None:
+                before = list_versions(opened[0])
+                base = base or self._read_earlier_weights(order)
+                output, update = self._output(policy, attempt, order, base, opened, min(until, order.deadline), notes)
+                check_nothing_removed(before, list_versions(self._folder_of(order.terms.task, allowed)[0]))
+                output = output.model_copy(update={"data": opened[1], "attempt": attempt})
+                if not write_output(self._store, order.result, output, update):
+                    name = self._find_current(order, opened[1]) or bind_to_data(order, opened[1]).result
+                    write_output(self._store, name, output, update)
+            if name is not None:
+                self._store.put_once(layout.confirmed(attempt), name.encode())
         self._note(attempt, notes)
+
+    def _find_current(self, order: SiteOrder, data: str) -> str | None:
+        """Return the name of a stored result of this order that was made from these data. The first has the order's own name."""
+        for name in (order.result, bind_to_data(order, data).result):
+            if (found := open_output(self._store, name)) is not None and found[0].data == data:
+                return name
+        return None
+
+    def _read_earlier_weights(self, order: SiteOrder) -> bytes:
+        """Return the weights for work that is done again: the courier has not downloaded them a second time.
+
+        Raises:
+            WorkRefused: they are no longer stored.
+        """
+        if order.model is None:
+            return b""
+        found = open_output(self._store, order.result)
+        if found is not None and found[0].attempt is not None:
+            with suppress(ObjectNotFound):
+                return read_order(self._store, found[0].attempt)[1]
+        raise WorkRefused(
+            "the data have changed since this round's result was made: ask the operator for a new run", code="data"
+        )
 
     def compare(self, policy: SitePolicy, attempt: str, until: float = math.inf) -> None:
         """Train a model on the site's data alone, and note its metrics beside those of the run's model. Raises as `work` does."""
@@ -95,7 +127,7 @@ class Worker:
             if model is not None and model.first is not None:
                 allowed = self._allowed(policy, order)
                 program = self._turns.program_of(model)
-                examples, _ = self._examples_of(order, allowed, program, [])
+                examples = self._examples_of(order, allowed, program, self._folder_of(order.terms.task, allowed), [])
                 first, shared = weights.decode(self._read(model.first)), weights.decode(last)
                 own = self._turns.state_of(order, model)
                 personal = own.own_model(program.spec, shared, own.read(notes.append))
@@ -151,13 +183,20 @@ class Worker:
         return rules.check_work(policy, order.terms, None if model is None else model.terms, program, approved)
 
     def _output(
-        self, policy: SitePolicy, attempt: str, order: SiteOrder, body: bytes, deadline: float, notes: list[str]
+        self,
+        policy: SitePolicy,
+        attempt: str,
+        order: SiteOrder,
+        body: bytes,
+        opened: tuple[Path, str],
+        deadline: float,
+        notes: list[str],
     ) -> tuple[SiteOutput, bytes]:
-        allowed, model = self._allowed(policy, order), order.model
+        """Do the work on the `opened` folder, which comes with the hash of its files. The caller has applied the policy."""
+        allowed, model = policy.tasks[order.terms.task], order.model
         if model is None:
-            folder, data = self._folder_of(order.terms.task, allowed)
-            return SiteOutput(result=_described(folder, order, allowed), data=data), b""
-        examples, data = self._examples_of(order, allowed, self._turns.program_of(model), notes)
+            return SiteOutput(result=_described(opened[0], order, allowed)), b""
+        examples = self._examples_of(order, allowed, self._turns.program_of(model), opened, notes)
         if policy.max_epsilon or policy.max_example_epsilon or model.terms.settings.example_privacy:
             self._store.put_once(layout.begun(attempt), b"")  # from here on, a failure costs as much as a result
         try:
@@ -180,14 +219,13 @@ class Worker:
             raise WorkRefused(f"{error}: {remedy}", code="failed") from error
         columns = None if output.update is None else _order_of(examples.columns, order.terms.run_id)
         result = output.result.model_copy(update={"input_order": columns})
-        return SiteOutput(result=result, update=output.update, data=data), update
+        return SiteOutput(result=result, update=output.update), update
 
     def _examples_of(
-        self, order: SiteOrder, allowed: TaskPolicy, program: Program, notes: list[str]
-    ) -> tuple[ClientExamples, str]:
-        spec = program.spec
+        self, order: SiteOrder, allowed: TaskPolicy, program: Program, opened: tuple[Path, str], notes: list[str]
+    ) -> ClientExamples:
+        spec, (folder, data) = program.spec, opened
         rules.check_own_order(allowed, spec)
-        folder, data = self._folder_of(order.terms.task, allowed)
         wanted = (folder, data, spec, allowed.read, order.site)
         is_new = self._examples is None or self._examples[0] != wanted
         # A trainer's `read` may find other examples although no visible file has changed.
@@ -198,7 +236,7 @@ class Worker:
             else:
                 self._examples = wanted, read_examples(folder, spec, order.site, allowed.read)
             notes += self._examples[1].notes if is_new else ()
-        return self._examples[1], data
+        return self._examples[1]
 
     def _read(self, file: StoredFile) -> bytes:
         return read_verified(self._store, file.key, file.sha256)

@@ -33,7 +33,7 @@ def train(weights, x, y, batches, dp_sgd, learning_rate=1.0):
             optimizer,
             noise_multiplier=dp_sgd.noise_multiplier,
             max_grad_norm=dp_sgd.clip_norm,
-            expected_batch_size=dp_sgd.sampling_rate * len(x),
+            expected_batch_size=dp_sgd.expected_batch_size,
         )
         optimizer.attach_step_hook(accountant.get_optimizer_hook_fn(dp_sgd.sampling_rate))
     for rows in batches:  # with dp_sgd, they are drawn in secret at its sampling rate

@@ -8,4 +8,6 @@ from edgetrain.lambda_entry.route_entry import serve_route
 from edgetrain.lambda_entry.stores import Stores
 
 stores = Stores()
-handler = serve_route(partial(download_model, stores.catalogue, stores.models, partial(datetime.now, UTC)))
+handler = serve_route(
+    partial(download_model, stores.catalogue, stores.models, stores.runs.get, partial(datetime.now, UTC))
+)

@@ -209,7 +209,7 @@ export class Api {
 
   /** Fetch a version's list of files, with download URLs that are valid for a few minutes. */
   async modelFiles(task: string, version: number): Promise<readonly ModelFile[]> {
-    const { body } = await this.call(`/models/${encodeURIComponent(task)}/${version}/download`);
+    const { body } = await this.call(`/models/${encodeURIComponent(task)}/${version}/download`, {}, { version_closed: "model-closed" });
     return parseResponse(() => list(fields(body, "answer")["files"], "files").map(parseFile));
   }
 

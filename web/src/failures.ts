@@ -45,6 +45,7 @@ export type FailureKind =
   | "feature-missing"
   | "model-too-large"
   | "model-onnx"
+  | "model-closed"
   | "no-wasm"
   | "runtime-failed"
   | "device-failed"
@@ -165,6 +166,7 @@ const MESSAGES: Readonly<Record<FailureKind, (facts: Facts) => Message>> = {
   "feature-missing": () =>
     plain("This round requires a feature that this page lacks. Reload the page to get its newest version."),
   "model-too-large": () => plain("This model is too large for browsers. The service can still answer."),
+  "model-closed": () => plain("An operator has not opened this version for download. The service can still answer."),
   "model-onnx": () => plain("This model is an ONNX file, which this page cannot run. The service can still answer."),
   "no-wasm": () =>
     plain("This browser cannot run models: it lacks WebAssembly with SIMD. The service can still answer."),

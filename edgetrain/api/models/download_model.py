@@ -4,25 +4,39 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 
 from edgetrain import limits
+from edgetrain.api.callers import belongs
 from edgetrain.api.http import NO_STORE, Request, Response, read_query, shown
 from edgetrain.api.messages import Download, FileDownload
 from edgetrain.api.models.catalogue import Catalogue, checked_version
 from edgetrain.api.ports import VersionStore
 from edgetrain.api.queries import DownloadQuery
+from edgetrain.contracts.scopes import OPERATORS
 from edgetrain.errors import RequestRefused
+from edgetrain.stores.version_access import is_open
 
 
 def download_model(
-    catalogue: Catalogue, store: VersionStore, now: Callable[[], datetime], request: Request
+    catalogue: Catalogue,
+    store: VersionStore,
+    get_run: Callable[[str], bytes],
+    now: Callable[[], datetime],
+    request: Request,
 ) -> Response:
-    """Return the URL and SHA-256 of each file, or only of the file that the parameter `file` names.
+    """Return the URL and SHA-256 of each file, or only of the file that the parameter `file` names. `get_run` reads RunsBucket.
 
     Raises:
-        RequestRefused: there is no such task, version or file.
+        RequestRefused: there is no such task, version or file, or the version is closed and the caller is no operator.
     """
     file = read_query(request, DownloadQuery).file
     task, version = request.path["task"], checked_version(request.path["version"])
-    files = catalogue.with_attached(task, version).files
+    manifest = catalogue.with_attached(task, version)
+    if not belongs(request, [OPERATORS], "release") and not is_open(manifest, store.get, get_run):
+        raise RequestRefused(
+            f"only operators may download version {version} of task {task}, because it can reveal the data of sites or devices: an "
+            f"operator opens it with `edgetrain models access {task} {version} --open`",
+            code="version_closed",
+        )
+    files = manifest.files
     if file is not None:
         files = tuple(entry for entry in files if entry.name == file)
         if not files:

@@ -8,6 +8,7 @@ from edgetrain.api.models import messages as release_messages
 from edgetrain.api.routes.base import (
     MODELS,
     OF_TASK,
+    RUNS,
     STATE_TABLE,
     STORED,
     ApiRoute,
@@ -110,11 +111,17 @@ ROUTES: Final[dict[str, ApiRoute]] = {
         "models",
         "Download URLs of a version's files",
         {200: Reply("A URL for each file", messages.Download)},
-        (*OF_TASK, "version_invalid", "version_not_found", "file_not_found"),
-        f"The URLs are valid for {limits.DOWNLOAD_SECONDS // 60} minutes. Check the SHA-256 of each downloaded file.",
+        (*OF_TASK, "version_invalid", "version_not_found", "version_closed", "file_not_found"),
+        f"The URLs are valid for {limits.DOWNLOAD_SECONDS // 60} minutes. Check the SHA-256 of each downloaded file. "
+        "A version that sites or devices have trained without noise is only for operators, unless one has opened it or rolled it out.",
+        scopes=RELEASERS,
         query=queries.DownloadQuery,
+        records=Records(is_wanted=True),
         # Its role must be allowed to read the objects of the URLs that it signs.
-        function=Function(variables=(MODELS,), access=Access(models=Objects(reads=(patterns.MODELS,)))),
+        function=Function(
+            variables=(MODELS, RUNS),
+            access=Access(models=Objects(reads=(patterns.MODELS,)), runs=Objects(reads=(patterns.RUN,))),
+        ),
     ),
     "ListModels": ApiRoute(
         "GET /models",

@@ -92,6 +92,8 @@ class Records:
     body: tuple[str, ...] = ()
     reply: tuple[str, ...] = ()
     why_not: str | None = None
+    #: For a `GET` that hands out something.
+    is_wanted: bool = False
 
 
 CHANGES_NOTHING: Final = Records(why_not="it only computes an answer")
@@ -128,7 +130,7 @@ class ApiRoute:
     @property
     def is_recorded(self) -> bool:
         """Return whether its calls go into the record of changes. All but `GET` do, unless they have a reason not to."""
-        return not self.key.startswith("GET ") and self.records.why_not is None
+        return self.records.is_wanted or (not self.key.startswith("GET ") and self.records.why_not is None)
 
 
 CONTRIBUTORS: Final = ("contribute", "admin")

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any, Final
 
 from edgetrain import limits
@@ -43,7 +44,9 @@ def list_runs(runs: Runs, rounds: WatchedRounds, request: Request) -> Response:
     states = [runs.settled(row) for row in page]
     entries = [runs.entry(state, admin=admin) for state in states]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        described = tuple(pool.map(rounds.described, entries, (measured_rounds(state.row) for state in states)))
+        described = tuple(
+            pool.map(partial(rounds.described, admin=admin), entries, (measured_rounds(state.row) for state in states))
+        )
     recorded = [entry.run_id for entry in described if entry.strategy is not None]
     return fresh(
         RunList(

@@ -34,6 +34,7 @@ from edgetrain.errors import ModelDiverged, ObjectNotFound, QuorumNotReached
 from edgetrain.federated.privacy.example_origins import example_epsilon_after
 from edgetrain.federated.privacy.site_names import public_reason
 from edgetrain.history.public import RECORDS, PublicHistory
+from edgetrain.history.redaction import redact_cause
 from edgetrain.reporting.differences import differences
 from edgetrain.stores.base import ObjectStore
 from edgetrain.stores.fleet.sites import SiteStore
@@ -76,7 +77,7 @@ class WatchedRounds:
         self._results: dict[tuple[str, int], RowResult | None] = {}
         self._strategies: dict[str, str] = {}
 
-    def described(self, entry: RunEntry, done: int) -> RunEntry:
+    def described(self, entry: RunEntry, done: int, *, admin: bool) -> RunEntry:
         """Add what a run's record and its round `done` say to its entry. A run that is being started has no record yet."""
         try:
             record = self._history.record(entry.run_id)
@@ -84,6 +85,7 @@ class WatchedRounds:
             return entry
         return entry.model_copy(
             update={
+                "error": redact_cause(record, entry.error) if admin else entry.error,
                 "strategy": record.input.strategy.name,
                 "is_masked": record.input.secure_aggregation,
                 "has_peers": isinstance(record.masks, PeerMasks),

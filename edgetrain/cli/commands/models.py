@@ -178,6 +178,33 @@ def verify(
         raise give_up(DataInvalid(f"{names}: the stored file does not match the manifest"))
 
 
+@group.command()
+def access(
+    task: TaskArgument,
+    version: Annotated[int, typer.Argument(metavar="VERSION", min=1, help="The model version.", show_default=False)],
+    *,
+    is_open: Annotated[
+        bool | None,
+        typer.Option(
+            "--open/--close", help="Let everybody who can sign in download it, or only operators.", show_default=False
+        ),
+    ] = None,
+    deployment: "Deployment",
+    as_json: bool,
+) -> None:
+    """Show or change who may download a version through the API, as browsers do to run it.
+
+    A version that sites or devices have trained without noise is closed until it is opened or rolled out.
+    """
+    done = deployment.models.access(task, version, is_open=is_open)
+    if as_json:
+        console.emit(done)
+        return
+    who = "Everybody who can sign in" if done.is_open else "Only operators"
+    risk = " Its weights can reveal the data of sites or devices." if done.reveals_data else ""
+    console.result(f"{who} may download version {done.version} of task {done.task}.{risk}")
+
+
 group.command("import-pretrained")(import_pretrained.import_pretrained)
 group.command()(promote.promote)
 group.command()(rollout.rollout)

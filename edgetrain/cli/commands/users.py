@@ -152,7 +152,7 @@ def changes(
     deployment: "Deployment",
     as_json: bool,
 ) -> None:
-    """Show who has changed what through the API or the console, newest first."""
+    """Show who has changed or downloaded what through the API or the console, newest first. Commands are not in this record."""
     record = deployment.users.changes(last or None)
     if as_json:
         console.emit(record)

@@ -21,6 +21,9 @@ WAKE_PREFIX: Final = "edgetrain-site-"
 #: Whether the mask keeper is in the operator's account -> the first character of an invitation's code, which no random code has.
 #: A field would make earlier sites refuse every invitation.
 KEEPER_MARKS: Final = {True: "0", False: "1"}
+#: The beginning of the nonce of masks that cover noisy tallies. The masks follow from the nonce, so tallies of the other kind never
+#: enter their sum. A field would make earlier sites refuse the work.
+NOISY_TALLY_MARK: Final = "0" * 12
 
 
 class InvitedTask(Contract):
@@ -96,6 +99,11 @@ class SiteTerms(Contract):
     masks: Masks | PeerMasks | None = optional("How to mask a tally. Its nonce differs from that of updates.")
     question: TallyQuestion | None = optional("For the work `tally`.")
     alone: Alone | None = optional("For the work `evaluate`.")
+
+    @property
+    def wants_noisy_tally(self) -> bool:
+        """Return whether the masked tallies of all sites have only right and wrong answers, because some of them add noise."""
+        return self.masks is not None and self.masks.nonce.startswith(NOISY_TALLY_MARK)
 
 
 class SiteVisit(Contract):

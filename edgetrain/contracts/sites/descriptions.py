@@ -52,6 +52,11 @@ class SiteColumns(Contract):
     min_group: int = Field(ge=1)
     has_header: bool = True
 
+    @property
+    def can_tally(self) -> bool:
+        """Whether the site has anything to count. One with too few rows refuses a tally, so it is not asked for one."""
+        return any(column.kind != "empty" for column in self.columns)
+
     @model_validator(mode="after")
     def _is_small(self) -> Self:
         if len(self.model_dump_json().encode()) > MOST_BYTES:

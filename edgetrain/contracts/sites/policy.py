@@ -39,6 +39,10 @@ class TaskPolicy(Contract):
     min_examples: int = Field(
         default=50, ge=1, description="The fewest different examples that an update is trained on."
     )
+    declared_examples: int | None = optional(
+        "With `max_example_epsilon`: about how many training examples there are. It leaves in place of their exact number.",
+        ge=1,
+    )
     min_steps: int = Field(default=2, ge=1, description="The fewest training steps of an update.")
     mask_keeper: KeeperKey | None = optional("Updates and tallies leave only with masks for the keeper with this key.")
     min_sites: int = Field(default=1, ge=1, description="The fewest sites in a sum. Only masks enforce it.")
@@ -138,6 +142,9 @@ class SitePolicy(Contract):
 
     @model_validator(mode="after")
     def _pays_for_its_noise(self) -> Self:
+        for name, task in self.tasks.items():
+            if task.declared_examples is not None and self.max_example_epsilon is None:
+                raise ValueError(f"tasks.{name}.declared_examples is for DP-SGD: set max_example_epsilon, or remove it")
         for name in (name for name, task in self.tasks.items() if "noisy_metrics" in task.shares):
             if self.max_example_epsilon is None:
                 raise ValueError(

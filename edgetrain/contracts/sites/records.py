@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+from collections import Counter
 from collections.abc import Iterable
 from typing import Literal, Self
 
@@ -17,6 +18,9 @@ from edgetrain.contracts.sites.policy import SitePolicy
 from edgetrain.contracts.terms import RoundTerms
 from edgetrain.contracts.tickets import StoredFile, TicketId
 from edgetrain.contracts.tunable import OwnFigures
+
+#: Kinds of steps of DP-SGD, each with their number.
+Steps = tuple[tuple[ExamplePrivacy, int], ...]
 
 
 class ModelOrder(Contract):
@@ -60,11 +64,15 @@ class SentUpdate(Contract):
 
 
 class SiteOutput(Contract):
-    """All that the function that trains hands to the one that speaks. `data` is a hash over the versions of the data's files."""
+    """All that the function that trains hands to the one that speaks. `data` is a hash over the versions of the data's files.
+
+    `attempt` is the one that has made it, and whose order has the weights.
+    """
 
     result: SiteResult
     update: SentUpdate | None = None
     data: Sha256 | None = None
+    attempt: Identifier | None = optional()
 
 
 class SiteComparison(Contract):
@@ -94,19 +102,39 @@ class Spent(Contract):
     today: dict[Identifier, int] = Field(default_factory=dict)
     #: As `edgetrain.federated.privacy.gaussian` defines it.
     cost: float = 0.0
-    example_steps: tuple[tuple[ExamplePrivacy, int], ...] = ()
+    example_steps: Steps = ()
     #: The latest results, each by the beginnings of its name and of its SHA-256. Sending one of them again reveals nothing new.
     recent: dict[str, str] = Field(default_factory=dict)
     #: For each run whose noise a mask keeper adds: the last round whose sum has an update.
     sums: dict[str, int] = Field(default_factory=dict, exclude_if=lambda sums: not sums)
     #: What `cost` includes of devices, which may move to another log: for each, the cost and the number of its updates.
     parts: dict[str, tuple[float, int]] = Field(default_factory=dict, exclude_if=lambda parts: not parts)
+    #: The same for `example_steps`.
+    example_parts: dict[str, Steps] = Field(default_factory=dict, exclude_if=lambda parts: not parts)
 
     @property
     def checksum(self) -> str | None:
-        """Return the checksum of what `max_epsilon` has charged; None if that is nothing."""
+        """Return the checksum of what `max_epsilon` and devices have charged; None if that is nothing."""
+        steps = [self.model_dump_json(include={"example_steps", "example_parts"})] if self.example_parts else []
+        charged = json.dumps([self.cost, self.sums, self.parts, *steps])
+        return hashlib.sha256(charged.encode()).hexdigest() if self.cost or steps else None
+
+    def including_steps(self, name: str, steps: Steps) -> Self:
+        """Return totals that include a device's steps of DP-SGD. Those that they include already are not added again."""
+        known = Counter(dict(self.example_parts.get(name, ())))
+        added = Counter(dict(steps)) - known
+        if not added:
+            return self
+        total, own = Counter(dict(self.example_steps)) + added, known + added
+        parts = {**self.example_parts, name: tuple(own.items())}
+        return self.model_copy(update={"example_steps": tuple(total.items()), "example_parts": parts})
+
+    def assigning_steps(self, name: str) -> Self:
+        """Return the same totals, in which the steps of DP-SGD that belong to no device belong to this one."""
+        others = (Counter(dict(steps)) for other, steps in self.example_parts.items() if other != name)
+        own = Counter(dict(self.example_steps)) - sum(others, Counter[ExamplePrivacy]())
         return (
-            hashlib.sha256(json.dumps([self.cost, self.sums, self.parts]).encode()).hexdigest() if self.cost else None
+            self.model_copy(update={"example_parts": {**self.example_parts, name: tuple(own.items())}}) if own else self
         )
 
     def including(self, name: str, part: tuple[float, int], sums: Iterable[tuple[str, int]]) -> Self:

@@ -76,12 +76,14 @@ def describe(
         )
     columns = _fitting([*map(_merged, by_name.values())])
     questions = [ColumnQuestion(name=one.name, sums=one.kind in MEASURED, words=tuple(one.words)) for one in columns]
-    rows, parts = _asked(ask_tally, questions)
+    rows, parts = _asked(ask_tally, questions) if any(site.can_tally for site in sites) else (0, [])
     if not rows:
         raise DataInvalid("no site has enough rows to be described: expected at least as many as its min_group")
     columns = [_with_counts(column, part) for column, part in zip(columns, parts, strict=True)]
     binned = {at: edges for at, column in enumerate(columns) if (edges := _edges_of(column))}
     notes = [note for column in columns for note in _unshared(column, sites, names)]
+    if small := [name for name, site in zip(names, sites, strict=False) if not site.can_tally]:
+        notes.append(f"Left out, with fewer rows than their min_group: {', '.join(small)}")
     if binned:
         questions = [ColumnQuestion(name=columns[at].name, edges=edges) for at, edges in binned.items()]
         scales = _scale_questions([columns[at] for at in binned], questions) if len(sites) > 1 else []

@@ -16,7 +16,7 @@ from edgetrain.contracts import (
     RunRecord,
 )
 from edgetrain.errors import PrivacyBudgetSpent
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_tight_epsilon
 from edgetrain.federated.privacy.origins import OF_CLIENTS, task_origin
 
 #: The entry of a version's lineage that has its `ExampleUses`.
@@ -57,7 +57,7 @@ def use_of(run_id: str, client: ClientSettings, rounds: int) -> ExampleUse:
 
 def epsilon_of_uses(uses: ExampleUses, delta: float) -> float | None:
     """Return the epsilon per example of all these uses together, or None if there is none."""
-    return None if uses.unprotected else example_epsilon(((use.privacy, use.steps) for use in uses.uses), delta)
+    return None if uses.unprotected else compute_tight_epsilon(((use.privacy, use.steps) for use in uses.uses), delta)
 
 
 def example_epsilon_after(run: RunRecord, rounds: int) -> float | None:
@@ -78,7 +78,7 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
     if settings is None or settings.epsilon is None or rounds <= run.input.rounds:
         return
     use = use_of(run.run_id, run.client, rounds)
-    epsilon = example_epsilon([(use.privacy, use.steps)], settings.delta)
+    epsilon = compute_tight_epsilon([(use.privacy, use.steps)], settings.delta)
     if epsilon > settings.epsilon:
         raise PrivacyBudgetSpent(
             f"{rounds} rounds would bring run {run.run_id!r} to epsilon {epsilon:.3g} per example, but its input allows "

@@ -4,7 +4,7 @@ from edgetrain import limits
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunInput, TaskSpec
 from edgetrain.contracts.trainers import DP_SGD
 from edgetrain.errors import InvalidRunInput
-from edgetrain.federated.privacy.examples import example_noise
+from edgetrain.federated.privacy.examples import calibrate_example_noise
 
 
 def with_example_privacy(client: ClientSettings, run_input: RunInput, spec: TaskSpec) -> ClientSettings:
@@ -26,9 +26,11 @@ def with_example_privacy(client: ClientSettings, run_input: RunInput, spec: Task
             f"example_privacy.sampling_rate is {wanted.sampling_rate:g}, which makes {steps:,} steps in a round: expected at most "
             f"{limits.MAX_CLIENT_STEPS:,}; give a larger rate, or client.steps"
         )
+    # Sites and devices charge Renyi's bound to their ledgers, and a run whose epsilon is their budget has to fit.
+    is_tight = not run_input.sites and not run_input.devices
     try:
-        noise = wanted.noise_multiplier or example_noise(
-            wanted.epsilon or 0, wanted.delta, wanted.sampling_rate, steps * run_input.rounds
+        noise = wanted.noise_multiplier or calibrate_example_noise(
+            wanted.epsilon or 0, wanted.delta, wanted.sampling_rate, steps * run_input.rounds, is_tight=is_tight
         )
     except ValueError as error:
         raise InvalidRunInput(f"example_privacy.{error}; expected a larger one, or fewer steps") from error

@@ -1,82 +1,112 @@
-"""Compute how much steps of DP-SGD reveal about one example, with the standard library alone.
+"""Account for DP-SGD: the epsilon of one example, and the noise multiplier for an epsilon. This module needs only the standard library.
 
-A step is the sampled Gaussian mechanism of Mironov, Talwar and Zhang, "Renyi Differential Privacy of the Sampled Gaussian Mechanism"
-(2019). With the sampling rate q and the noise multiplier s, its Renyi divergence of order a is log(A) / (a - 1), where
-
-    A = E[(1 - q + q exp((2 z - 1) / (2 s^2)))^a]        for z from N(0, s^2)
-
-Divergences of steps add up. Each order gives a bound on epsilon (Canonne, Kamath, Steinke: "The Discrete Gaussian for Differential
-Privacy", 2020, proposition 12), and the lowest counts.
+- Neighbouring relation: a client's training set with one example added or removed.
+- Sensitivity: the clip norm, in L2, of a step's sum of gradients (`edgetrain.runtime.private_steps`).
+- Sampling: Poisson, in secret, anew for each step.
+- Accountant: a run's steps are fixed beforehand, so its models get the tight epsilon (`fourier_accountant`). An owner's ledger charges
+  runs that were chosen after earlier results. It is a Renyi filter, which is known to hold for those (Feldman, Zrnic: "Individual Privacy
+  Accounting via a Renyi Filter", 2021), and converts to epsilon as in Canonne, Kamath, Steinke (2020), proposition 12.
+- Test: `tests/unit/federated/test_example_accounting.py`, against both accountants of dp-accounting.
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache
-from math import ceil, exp, fsum, log, log1p, pi, sqrt
+from math import ceil, fsum, log, log1p, sqrt
 from typing import Final
 
 from edgetrain.contracts import LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE, ExamplePrivacy
+from edgetrain.federated.privacy.fourier_accountant import StepCounts, tighten_epsilon
+from edgetrain.federated.privacy.gaussian import epsilon_at
+from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
 
-ORDERS: Final = (*(1 + n / 8 for n in range(1, 40)), *range(6, 64), 80, 96, 128, 192, 256, 512, 1024)
-#: In standard deviations: the integrand of A is negligible this far below 0, and this far above the order.
-REACH: Final = 10
+#: Kinds of steps, each with their number.
+Releases = Iterable[tuple[ExamplePrivacy, int]]
+Accountant = Callable[[Releases, float], float]
+RDP_ORDERS: Final = (*(1 + n / 8 for n in range(1, 40)), *range(6, 64), 80, 96, 128, 192, 256, 512, 1024)
 #: Relative precision of the search for a noise multiplier.
 PRECISION: Final = 1.001
 #: Divergences that differ by this fraction count as equal, as those of a rate and of the same rate in float32 do.
 ROUNDING: Final = 1e-6
 #: Far below any delta in use.
-LEAST_DELTA: Final = 1e-30
+MIN_DELTA: Final = 1e-30
+#: A larger epsilon protects nobody, so it is not tightened.
+MAX_TIGHTENED: Final = 100.0
+#: The tight accountant needs at most this factor less noise than the Renyi accountant, as far as the search goes.
+MAX_GAIN: Final = 1.5
 
 
-def example_epsilon(releases: Iterable[tuple[ExamplePrivacy, int]], delta: float) -> float:
-    """Return the epsilon of one example after all these releases, each with its number of steps.
+def compute_rdp_epsilon(releases: Releases, delta: float) -> float:
+    """Return the Renyi accountant's epsilon of one example after these releases, which is what ledgers charge.
 
     Raises:
         ValueError: `delta` is not between 0 and 1, or a number of steps is negative.
     """
-    return _epsilon(_by_kind(releases), delta)
+    if not 0 < delta < 1:
+        raise ValueError(f"delta is {delta!r}: expected a number between 0 and 1")
+    steps = _count_steps(releases)
+    return max(0.0, float(min(_convert_to_epsilons(steps, delta)))) if steps else 0.0
 
 
-def example_noise(
-    epsilon: float, delta: float, sampling_rate: float, steps: int, earlier: Iterable[tuple[ExamplePrivacy, int]] = ()
+def compute_tight_epsilon(releases: Releases, delta: float) -> float:
+    """Return the tight epsilon of one example after these releases. It is never above `compute_rdp_epsilon`, and raises as that does."""
+    releases = [*releases]
+    bound, steps = compute_rdp_epsilon(releases, delta), _count_steps(releases)
+    if not 0 < bound <= MAX_TIGHTENED:
+        return bound
+    if all(rate == 1 for _, rate in steps):
+        return min(bound, epsilon_at(sum(count / noise**2 for (noise, _), count in steps.items()), delta))
+    return tighten_epsilon(steps, delta, bound, RDP_ORDERS[_convert_to_epsilons(steps, delta).index(bound)])
+
+
+def calibrate_example_noise(
+    epsilon: float, delta: float, sampling_rate: float, steps: int, earlier: Releases = (), *, is_tight: bool = False
 ) -> float:
-    """Return the smallest noise multiplier with which this many steps stay within `epsilon`, and at least `LEAST_EXAMPLE_NOISE`.
+    """Return the smallest noise multiplier, from `LEAST_EXAMPLE_NOISE`, that keeps these steps and the `earlier` ones within `epsilon`.
 
-    The `earlier` releases count, too.
+    The epsilon is that of ledgers, unless it `is_tight`.
 
     Raises:
         ValueError: even the largest noise does not suffice, or `delta` is not between 0 and 1.
     """
-    before = _by_kind(earlier)
+    earlier = [*earlier]
 
-    def is_enough(noise: float) -> bool:
-        return _epsilon(before + Counter({(noise, sampling_rate): steps}), delta) <= epsilon
+    def is_enough(accountant: Accountant, noise: float) -> bool:
+        step = ExamplePrivacy.model_construct(clip_norm=1, noise_multiplier=noise, sampling_rate=sampling_rate)
+        return accountant([*earlier, (step, steps)], delta) <= epsilon
 
-    low, high = LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE
-    if not is_enough(high):
+    def bisect(accountant: Accountant, low: float, high: float) -> float:
+        while high / low > PRECISION:
+            middle = sqrt(low * high)
+            low, high = (low, middle) if is_enough(accountant, middle) else (middle, high)
+        return ceil(high * 1e4) / 1e4
+
+    if not is_enough(compute_rdp_epsilon, MOST_EXAMPLE_NOISE):
         raise ValueError(
-            f"epsilon is {epsilon:g}: {steps:,} steps cannot reach it, even with noise of {high:g} times the clip norm"
+            f"epsilon is {epsilon:g}: {steps:,} steps cannot reach it, even with noise of {MOST_EXAMPLE_NOISE:g} times the clip norm"
         )
-    while high / low > PRECISION:
-        middle = sqrt(low * high)
-        low, high = (low, middle) if is_enough(middle) else (middle, high)
-    return ceil(high * 1e4) / 1e4
+    noise = bisect(compute_rdp_epsilon, LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE)
+    if not is_tight:
+        return noise
+    smaller = bisect(compute_tight_epsilon, max(LEAST_EXAMPLE_NOISE, noise / MAX_GAIN), noise)
+    return smaller if smaller < noise and is_enough(compute_tight_epsilon, smaller) else noise
 
 
-def is_within(releases: Iterable[tuple[ExamplePrivacy, int]], allowed: Iterable[tuple[ExamplePrivacy, int]]) -> bool:
-    """Return whether every epsilon that includes the `allowed` releases also holds for these releases in their place.
+def is_dominated(releases: Releases, allowed: Releases) -> bool:
+    """Return whether the Renyi divergence of these releases is within that of the `allowed` ones, at each order that can count.
 
-    Further releases and a larger delta only lower the best order, so those above the best one for `LEAST_DELTA` never count.
+    Further releases and a larger delta only lower the best order, so those above the best one for `MIN_DELTA` never count.
     """
-    steps, most = _by_kind(releases), _by_kind(allowed)
+    steps, most = _count_steps(releases), _count_steps(allowed)
     if steps <= most:
         return True
-    bounds = _bounds(most, LEAST_DELTA)
-    counted = list(zip(_total(steps), _total(most), strict=True))[: bounds.index(min(bounds)) + 1]
+    epsilons = _convert_to_epsilons(most, MIN_DELTA)
+    counted = list(zip(_compose_rdp(steps), _compose_rdp(most), strict=True))[: epsilons.index(min(epsilons)) + 1]
     return all(one <= other * (1 + ROUNDING) for one, other in counted)
 
 
-def _by_kind(releases: Iterable[tuple[ExamplePrivacy, int]]) -> Counter[tuple[float, float]]:
+def _count_steps(releases: Releases) -> Counter[tuple[float, float]]:
+    """Return the numbers of steps by their noise multiplier and sampling rate."""
     steps = Counter[tuple[float, float]]()
     for privacy, count in releases:
         if count < 0:
@@ -85,51 +115,23 @@ def _by_kind(releases: Iterable[tuple[ExamplePrivacy, int]]) -> Counter[tuple[fl
     return +steps
 
 
-def _epsilon(steps: dict[tuple[float, float], int], delta: float) -> float:
-    """Return the epsilon of these numbers of steps, by their noise multiplier and sampling rate."""
-    if not 0 < delta < 1:
-        raise ValueError(f"delta is {delta!r}: expected a number between 0 and 1")
-    return max(0.0, float(min(_bounds(steps, delta)))) if steps else 0.0
-
-
-def _bounds(steps: dict[tuple[float, float], int], delta: float) -> list[float]:
-    """Return the bound on epsilon for each order."""
+def _convert_to_epsilons(steps: StepCounts, delta: float) -> list[float]:
+    """Return the upper bound on epsilon that each of `RDP_ORDERS` gives."""
     return [
         divergence + log1p(-1 / order) - log(delta * order) / (order - 1)
-        for order, divergence in zip(ORDERS, _total(steps), strict=True)
+        for order, divergence in zip(RDP_ORDERS, _compose_rdp(steps), strict=True)
     ]
 
 
-def _total(steps: dict[tuple[float, float], int]) -> list[float]:
-    """Return the divergence of all these steps for each order."""
-    by_kind = [[count * divergence for divergence in _divergences(*kind)] for kind, count in steps.items()]
-    return [fsum(divergences) for _, *divergences in zip(ORDERS, *by_kind, strict=True)]
+def _compose_rdp(steps: StepCounts) -> list[float]:
+    """Return the Renyi divergence of all these steps for each of `RDP_ORDERS`."""
+    by_kind = [[count * divergence for divergence in _compute_rdp(*kind)] for kind, count in steps.items()]
+    return [fsum(divergences) for _, *divergences in zip(RDP_ORDERS, *by_kind, strict=True)]
 
 
 @lru_cache(maxsize=256)
-def _divergences(noise: float, rate: float) -> tuple[float, ...]:
-    """Return one step's divergence for each order.
-
-    A is integrated by the trapezoidal rule. The integrand is analytic, so at this width the rule's error is below that of rounding.
-    """
+def _compute_rdp(noise: float, rate: float) -> tuple[float, ...]:
+    """Return one step's Renyi divergence for each of `RDP_ORDERS`."""
     if rate == 1:
-        return tuple(order / (2 * noise**2) for order in ORDERS)
-    width = min(noise, noise**2) / 2
-    first = -ceil(REACH * noise / width)
-
-    def end(order: float) -> int:
-        return ceil((order + REACH * noise) / width) + 1
-
-    points = [place * width for place in range(first, end(ORDERS[-1]))]
-    densities = [log(width / (noise * sqrt(2 * pi))) - z * z / (2 * noise**2) for z in points]
-    ratios = [_log_sum([log1p(-rate), log(rate) + (2 * z - 1) / (2 * noise**2)]) for z in points]
-    return tuple(
-        max(0.0, _log_sum([densities[i] + order * ratios[i] for i in range(end(order) - first)])) / (order - 1)
-        for order in ORDERS
-    )
-
-
-def _log_sum(logs: list[float]) -> float:
-    """Return the logarithm of a sum, from the logarithms of its terms."""
-    most = max(logs)
-    return most + log(fsum(exp(term - most) for term in logs))
+        return tuple(order / (2 * noise**2) for order in RDP_ORDERS)
+    return tuple(max(0.0, compute_log_moment(noise, rate, order).real) / (order - 1) for order in RDP_ORDERS)

@@ -13,7 +13,7 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.contracts.metrics import ACCURACIES
-from edgetrain.federated.privacy.examples import example_epsilon, example_noise
+from edgetrain.federated.privacy.examples import calibrate_example_noise, compute_rdp_epsilon
 
 #: The noise of a site's metrics is such that this many measurements would use up its whole budget.
 MEASUREMENTS: Final = 10
@@ -47,13 +47,15 @@ def measurement(noise: float | None, spec: TaskSpec) -> Steps:
 
 def epsilon_after(budget: DeclaredBudget, more: Steps = ()) -> float:
     """Return the epsilon that a site will have spent after these steps."""
-    return example_epsilon([*budget.spent, *more], budget.delta)
+    return compute_rdp_epsilon([*budget.spent, *more], budget.delta)
 
 
 def default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float, steps: int) -> float | None:
     """Return the noise with which a run's steps take half of what its `measuring` leaves of a budget; None if it leaves nothing."""
     try:
-        return example_noise(budget.epsilon, budget.delta, sampling_rate, RUNS * steps, [*budget.spent, *measuring])
+        return calibrate_example_noise(
+            budget.epsilon, budget.delta, sampling_rate, RUNS * steps, [*budget.spent, *measuring]
+        )
     except ValueError:
         return None
 
@@ -61,6 +63,6 @@ def default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float
 @lru_cache(maxsize=8)
 def _metrics_noise(epsilon: float, delta: float) -> float:
     try:
-        return example_noise(epsilon, delta, 1, MEASUREMENTS)
+        return calibrate_example_noise(epsilon, delta, 1, MEASUREMENTS)
     except ValueError:  # a measurement then takes more than its part of so small a budget
         return MOST_EXAMPLE_NOISE

@@ -6,6 +6,7 @@ from typing import Literal
 
 from edgetrain import limits
 from edgetrain.contracts import Masks, Measuring, PeerMasks, Receipt, RunRecord
+from edgetrain.contracts.sites.at_operator import NOISY_TALLY_MARK
 
 
 def tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
@@ -13,6 +14,8 @@ def tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
     if run.masks is None:
         return None
     nonce = hashlib.sha256(f"{work}/{run.masks.nonce}".encode()).hexdigest()[: len(run.masks.nonce)]
+    if work == "evaluate" and run.site_needs is not None and run.site_needs.noisy:
+        nonce = NOISY_TALLY_MARK + nonce[len(NOISY_TALLY_MARK) :]
     return run.masks.model_copy(update={"nonce": nonce})
 
 

@@ -1,7 +1,7 @@
 """Tallies with noise: a site counts its right and its wrong answers, and adds Gaussian noise to both.
 
-They have the layout of exact tallies, so that both kinds add up under masks. In place of its rows, such a tally has the variance of its
-noise as a large negative number. So a sum says itself how much noise it has, and an earlier deployment rejects it.
+A site without noise sends the same two counts into such a sum, and nothing else: any other place would be its own. In place of its rows,
+such a tally has the variance of its noise as a large negative number. So a sum says itself how much noise it has.
 """
 
 import math
@@ -43,15 +43,18 @@ def noisy_tally_of(
         answers = program.infer(weights, x).reshape(len(x), -1)
         chosen = answers[:, 0] > 0 if answers.shape[1] == 1 else answers.argmax(1)
         right = int((np.isfinite(answers).all(1) & (chosen == labels.reshape(-1))).sum())
-    counts = np.array([right, len(x) - right]) + discrete_gaussian(secrets.token_bytes(32), 0, 2, noise)
+    counts = np.array([right, len(x) - right])
+    if noise:
+        counts += discrete_gaussian(secrets.token_bytes(32), 0, 2, noise)
     tally = np.zeros(tally_size(spec), np.int64)
     tally[EXAMPLES], tally[ROWS] = counts.sum(), -math.ceil(noise**2 * FRACTION) * UNIT
     return with_sum(spec, tally, noisy_metric(spec) or "", int(counts[0]))
 
 
 def has_noise(spec: TaskSpec, tally: Tally) -> bool:
-    """Return whether a tally has noise, or a sum has a tally with noise."""
-    return noisy_metric(spec) is not None and tally[ROWS] < 0 and abs(int(tally[EXAMPLES])) <= MOST_EXAMPLES
+    """Return whether a tally has noise, or a sum has a tally with noise. Without its noisy sites, such a sum has no rows."""
+    is_marked = tally[ROWS] < 0 or (tally[ROWS] == 0 and tally[EXAMPLES] > 0)
+    return noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MOST_EXAMPLES
 
 
 def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:

@@ -18,7 +18,8 @@ import numpy.typing as npt
 
 from edgetrain.contracts import LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE, ClientSettings, ExamplePrivacy
 from edgetrain.contracts.trainers import DP_SGD
-from edgetrain.federated.privacy.examples import is_within
+from edgetrain.federated.privacy.examples import is_dominated
+from edgetrain.runtime.steps import count_for_dp_sgd
 from edgetrain.runtime.trainers.calls import Misused, seeded
 
 #: Kinds of steps, each with their number.
@@ -34,20 +35,25 @@ TORCH_STATE, TORCH_WORDS = 5056, 24
 
 @dataclass(frozen=True)
 class DpSgd:
-    """The parameter `dp_sgd`: the steps that a round allows. `clip_norm` is for each example's gradient."""
+    """The parameter `dp_sgd`: the steps that a round allows. `clip_norm` is for each example's gradient.
+
+    `expected_batch_size` divides a step's noisy sum. It may come from a declared number of examples, so that the true one does not show.
+    """
 
     noise_multiplier: float
     clip_norm: float
     sampling_rate: float
     steps: int
+    expected_batch_size: float
 
     @classmethod
-    def of(cls, settings: ClientSettings) -> Self | None:
+    def of(cls, settings: ClientSettings, examples: int) -> Self | None:
         """Return what these settings allow; None if they have no `example_privacy`."""
         privacy = settings.example_privacy
         if privacy is None or settings.steps is None:
             return None
-        return cls(privacy.noise_multiplier, privacy.clip_norm, privacy.sampling_rate, settings.steps)
+        batch_size = privacy.sampling_rate * count_for_dp_sgd(settings, examples)
+        return cls(privacy.noise_multiplier, privacy.clip_norm, privacy.sampling_rate, settings.steps, batch_size)
 
 
 def call_train(train: Callable[[], Any], settings: ClientSettings) -> tuple[Any, Declared]:
@@ -106,7 +112,7 @@ def check_declared(declared: Declared, settings: ClientSettings, takes: Collecti
         return (f"{uncounted} {_options_for(declared)}",) if declared else ()
     if not declared:
         raise Misused(f"the round has example_privacy, but train declares no steps of DP-SGD: {EXPECTED}")
-    if not is_within(declared, allowed := [(privacy, settings.steps or 0)]):
+    if not is_dominated(declared, allowed := [(privacy, settings.steps or 0)]):
         raise Misused(
             f"train declares {_words(declared)}, which reveals more than the round's {_words(allowed)}: train as "
             f"`{DP_SGD}` says, or start a run with {_options_for(declared)}"

@@ -117,7 +117,7 @@ class TrainerProgram:
             "correct": correct,
             "seed": seed,
             "round": round_number,
-            DP_SGD: DpSgd.of(settings),
+            DP_SGD: DpSgd.of(settings, len(x)),
         }
         if SAMPLE_WEIGHT in takes:
             offered[SAMPLE_WEIGHT] = np.array(

@@ -140,6 +140,17 @@ class VerifiedFile(Document):
     intact: bool
 
 
+class AccessDocument(Document):
+    """Who may download a version (`models access --json`)."""
+
+    task: str
+    version: int
+    is_open: bool = Field(description="Whether everybody who can sign in may download it. Operators always may.")
+    reveals_data: bool = Field(
+        description="Whether sites or devices have trained it, or a base version, without noise."
+    )
+
+
 class VerifyDocument(Document):
     """`edgetrain models verify --json`. The exit code is 1 if a file is not intact."""
 

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from edgetrain.contracts.quality import Comparison
     from edgetrain.sdk.argument_types import RowsLike
     from edgetrain.sdk.models.documents import (
+        AccessDocument,
         DownloadDocument,
         ModelVersion,
         PretrainedDocument,
@@ -142,6 +143,32 @@ class Models:
         files = verify_model(self._session.federation, manifest)
         return VerifyDocument(
             task=manifest.task, version=manifest.version, intact=all(file.intact for file in files), files=files
+        )
+
+    def access(self, task: str | Path, version: int, *, is_open: bool | None = None) -> "AccessDocument":
+        """Return whether everybody who can sign in may download a version through the API. `is_open` changes that.
+
+        A version that sites or devices have trained without noise is closed until it is opened or rolled out. Operators can always
+        download it.
+        """
+        from datetime import UTC, datetime
+
+        from edgetrain.contracts.records import VersionAccess
+        from edgetrain.sdk.models.documents import AccessDocument
+        from edgetrain.stores import version_access
+
+        manifest, federation = self._find(task, version), self._session.federation
+        if is_open is not None:
+            decision = VersionAccess(is_open=is_open, decided_at=datetime.now(UTC).isoformat(timespec="seconds"))
+            federation.models.put(
+                keys.model_file(manifest.task, version, keys.ACCESS_FILE), decision.model_dump_json().encode()
+            )
+        stored = manifest, federation.models.get, federation.runs.get
+        return AccessDocument(
+            task=manifest.task,
+            version=version,
+            is_open=version_access.is_open(*stored),
+            reveals_data=version_access.reveals_owners_data(*stored),
         )
 
     def import_pretrained(

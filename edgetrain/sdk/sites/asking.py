@@ -80,7 +80,7 @@ class Questions:
         return "without masks" if self._keeper is None else "with masks"
 
     def columns(self) -> list[SiteColumns]:
-        """Return each site's columns."""
+        """Return each site's columns. Sites with too few rows are left out of later tallies, unless their peers' masks need them."""
         _, outcomes = self._answers("columns", None, None)
         found = {
             one.site: one.result.columns
@@ -88,6 +88,8 @@ class Questions:
             if one.result is not None and one.result.columns is not None
         }
         self._require(found)
+        if self._peers is None:
+            self._sites = tuple(site for site in self._sites if found[site].can_tally)
         return list(found.values())
 
     def tally(self, question: TallyQuestion) -> Int64:

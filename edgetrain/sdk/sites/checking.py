@@ -20,7 +20,7 @@ from edgetrain.sdk.sites.peer_words import masked_against, peer_warnings
 from edgetrain.sdk.sites.people import notes_on_people
 from edgetrain.site.describing import columns_of
 from edgetrain.site.places import OpenData, as_placed
-from edgetrain.site.plain_words import policy_words
+from edgetrain.site.plain_words import exact_count_words, policy_words, round_size
 from edgetrain.support.cores import cores_of_function, usable_cores
 from edgetrain.tasks.files.trainer_file import code_of
 from edgetrain.text.folders import files_below
@@ -28,6 +28,10 @@ from edgetrain.text.folders import files_below
 COUNTED_LATER: Final = (
     "The data were not read: the task's ClientApp loads them when it trains. min_examples and min_group are compared with the numbers "
     "that it reports, before anything leaves"
+)
+ONLY_HERE: Final = (
+    "Masks do not hide a class, a column or a category that only this site has: "
+    "its counts and its weights in a sum are this site's own"
 )
 
 
@@ -109,6 +113,7 @@ def check_task(
             notes.append(
                 f"No metrics will be shared: the test set has fewer {rules.read.counted} than min_group ({rules.min_group})"
             )
+    notes += _notes_on_size(policy, rules, examples)
     return CheckedTask(
         task=task,
         data=rules.data or "",
@@ -121,6 +126,19 @@ def check_task(
         exposure=tuple(policy_words(policy, rules, invitation)),
         notes=(*notes, *remarks),
     )
+
+
+def suggest_size(rules: TaskPolicy, examples: ClientExamples) -> int:
+    """Return a round number for `declared_examples`. It counts the test set, too, so that no row's values decide it."""
+    return round_size((examples.people + examples.test_people) * (1 - rules.read.test_share))
+
+
+def _notes_on_size(policy: SitePolicy, rules: TaskPolicy, examples: ClientExamples | None) -> Iterator[str]:
+    declared, suggested = rules.declared_examples, None if examples is None else suggest_size(rules, examples)
+    if declared is None and policy.max_example_epsilon is not None:
+        yield exact_count_words(suggested)
+    if declared is not None and examples is not None and not declared / 2 <= examples.people <= declared * 2:
+        yield f"declared_examples is {declared:,}, which is far from the data, so steps have the wrong length: write {suggested}"
 
 
 def _examples(folder: Path, site: str, rules: TaskPolicy, spec: TaskSpec, code: Code | None) -> ClientExamples | None:
@@ -175,7 +193,13 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     noise += [f"with noise within epsilon {policy.max_epsilon:g}"] if policy.max_epsilon else []
     size = "" if spec is None else f" of {spec.exchanged(spec.client).parameters:,} numbers"
     yield ", ".join([f"a model update{size} in each round", masked, *noise])
-    yield "the number of training examples, and the code of a refusal"
+    declared = rules.declared_examples
+    count = (
+        "the number of training examples"
+        if declared is None
+        else f"the declared number of training examples, {declared:,}"
+    )
+    yield f"{count}, and the code of a refusal"
     yield "its version of Edgetrain"
     yield "which masks it requires, its budget, and what runs have spent of it"
     if policy.peers:
@@ -207,6 +231,8 @@ def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> I
     except WorkRefused as refusal:
         yield f"All work will be refused: {refusal}"
     yield from peer_warnings(policy, rules)
+    if (policy.peers or rules.mask_keeper) and not (policy.max_epsilon or policy.max_example_epsilon):
+        yield ONLY_HERE
     if rules.mask_keeper is None and not policy.peers and rules.min_sites > 1:
         yield "Without mask_keeper the operator can read this site's update, whatever min_sites says"
     uncovered = [share for share in rules.shares if share != "noisy_metrics" or policy.max_epsilon]

@@ -13,9 +13,12 @@ from botocore.exceptions import BotoCoreError, ClientError
 from edgetrain.contracts import Invitation, SitePolicy
 from edgetrain.device.identity import checked_api
 from edgetrain.errors import EdgetrainError, SiteInvalid
+from edgetrain.owner.data import read_examples
+from edgetrain.sdk.sites.checking import suggest_size
 from edgetrain.sdk.sites.data_keys import SAMPLE, as_setting, keys_of
+from edgetrain.sdk.sites.homes import Server
 from edgetrain.sdk.sites.in_account import InAccount
-from edgetrain.site.plain_words import budget_words, keeper_words
+from edgetrain.site.plain_words import budget_words, exact_count_words, keeper_words
 from edgetrain.site.policy_file import check_current, check_epsilon, first_policy, policy_of, read_invitation
 from edgetrain.text.paths import from_home
 
@@ -52,7 +55,8 @@ def write_first_policy(
     beside = os.path.relpath(saved.absolute(), file.absolute().parent)
     text_of = partial(first_policy, invitation, beside, places, epsilon=budget and float(budget))
     policy = policy_of(tomllib.loads(text_of()), "the new policy")
-    text = text_of(None if policy.account is None else _data_key(policy, data_dir, say))
+    sizes = _count_sizes(policy, invitation, file.parent, data_dir, say) if budget else {}
+    text = text_of(None if policy.account is None else _data_key(policy, data_dir, say), sizes=sizes)
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
         with file.open("x", encoding="utf-8") as opened:
@@ -68,6 +72,26 @@ def write_first_policy(
         say(f"The invitation has proposed epsilon {invitation.epsilon:g}.")
     say(f"{budget_words(budget)}.")
     say(f"{keeper_words(invitation.mask_keeper, invitation)}.")
+
+
+def _count_sizes(
+    policy: SitePolicy, invitation: Invitation, beside: Path, data_dir: Path, say: Callable[[str], None]
+) -> dict[str, int]:
+    """Return a round number of training examples for each task whose data can be read now. The owner is told about the others."""
+    home, sizes = Server(policy, beside) if policy.account is None else InAccount(policy, data_dir, None), {}
+    for task, rules in policy.tasks.items():
+        spec, why = invitation.tasks[task].spec, "the task has no program yet, or its own code reads them"
+        try:
+            if spec is not None and not spec.reads_own_data:
+                with home.data() as open_data:
+                    sizes[task] = suggest_size(
+                        rules, read_examples(open_data(task, rules)[0], spec, invitation.name, rules.read)
+                    )
+        except (EdgetrainError, BotoCoreError, ClientError) as error:
+            why = str(error)
+        if task not in sizes:
+            say(f"The data of task {task} were not counted ({why}). {exact_count_words(None)}.")
+    return sizes
 
 
 def _exists(file: Path) -> SiteInvalid:

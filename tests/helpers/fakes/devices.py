@@ -127,7 +127,7 @@ class FakeFinder:
     kind: str
     found: tuple[Detection, ...] = (FOUND,)
 
-    form, detector = None, SimpleNamespace(spec=DetectorSpec.model_validate_json(detector("thing")))
+    form, detector = None, SimpleNamespace(min_score=0.3, spec=DetectorSpec.model_validate_json(detector("thing")))
     interface = interface_of(detector.spec)
 
     def predict(self, pictures: Any, min_score: float | None = None, **_: Any) -> Answers:

@@ -71,7 +71,7 @@ def examples_of(name: str, count: int) -> tuple[np.ndarray, np.ndarray]:
 
 @dataclass
 class PlayedSite:
-    """A site whose state machine is `run`. `reads` counts how often its data were opened."""
+    """A site whose state machine is `run`. `reads` counts how often its data were opened: before each training, and after it."""
 
     operator: "Operator"
     folder: Path

@@ -67,7 +67,7 @@ def test_each_route_that_is_not_excepted_is_recorded_before_it_works(name: str) 
 
     recording.call(route, request)
     changes = recording.store.page(9).changes
-    if key.startswith("GET ") or name in NOT_RECORDED:
+    if (key.startswith("GET ") and name != "DownloadModel") or name in NOT_RECORDED:
         assert changes == ()
         return
     (change,) = changes

@@ -224,6 +224,13 @@ def test_administrators_learn_that_a_run_has_diverged_whatever_its_message(
     assert (watched(api, "one", **ADMIN).run.has_diverged, watched(api, "one").run.has_diverged) == (expected, False)
 
 
+@pytest.mark.parametrize("privacy", [None, {"epsilon": 8}])
+def test_a_private_runs_error_is_hidden_as_in_its_report(api: Api, privacy: object) -> None:
+    start(api, "one", privacy=privacy).fail("DataInvalid", "client-007 has the label 'flu'")
+    for entry in (watched(api, "one", **ADMIN).run, RunList.model_validate_json(api.ask("GET", "/runs", claims=ADMIN).body).runs[0]):
+        assert ("flu" in entry.error, "edgetrain runs show one" in entry.error) == (not privacy, bool(privacy))
+
+
 def test_how_a_run_stands(api: Api) -> None:
     run = start(api, "one")
     run.evaluated(1, 0.5)

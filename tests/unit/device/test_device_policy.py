@@ -1,11 +1,17 @@
 """A device with a site's policy."""
 
 import hashlib
+import json
+import shutil
+from unittest.mock import Mock
 
 import pytest
 
+from edgetrain.contracts import ExamplePrivacy
 from edgetrain.errors import DataInvalid, SiteInvalid
+from edgetrain.owner.ledger import Ledger
 from edgetrain.sdk.sites.device_policy import terms_of_policy
+from edgetrain.stores.folder import DurableFolder
 from tests.helpers.devices.machines import Client
 from tests.helpers.devices.policies import ALLOWING, guarded
 from tests.helpers.fakes.programs import SPEC
@@ -89,3 +95,57 @@ def test_what_a_device_cannot_apply_is_refused(tmp_path, text, data, sentence):
     (tmp_path / "site.toml").write_text(text)
     with pytest.raises(SiteInvalid, match=sentence):
         terms_of_policy(tmp_path / "site.toml", "toy", data and tmp_path / data)
+
+
+@pytest.mark.parametrize("change", ["nothing", "policy", "data"])
+def test_a_stored_result_leaves_only_under_the_policy_and_the_data_that_made_it(client: Client, change, monkeypatch):
+    text = ALLOWING.replace("= 9", "= 5") + 'shares = ["loss"]\n'
+    trainer, _ = guarded(client, text)
+    ticket = client.cloud.open_round()
+    monkeypatch.setattr(trainer, "_send", Mock(side_effect=KeyboardInterrupt))
+    with pytest.raises(KeyboardInterrupt):
+        trainer.take_part(ticket)
+    if change == "data":
+        (client.folder / "data/b.npz").unlink()
+    trainer, _ = guarded(client, text.replace('"loss"', "") if change == "policy" else text)
+    assert trainer.take_part(ticket).state == "counted"
+    offer = client.cloud.offers[-1]
+    assert (offer.loss is None, offer.num_examples) == (change == "policy", 5 if change == "data" else 9)
+    assert client.program.calls == 1 + (change != "nothing")
+
+
+def test_nothing_leaves_of_files_that_were_all_deleted(client: Client):
+    trainer, _ = guarded(client, ALLOWING)
+    assert trainer.take_part(client.cloud.open_round(1)).state == "counted"
+    for file in (client.folder / "data").iterdir():
+        file.unlink()
+    assert "was deleted" in trainer.take_part(client.cloud.open_round(2)).reason
+    assert len(client.cloud.counted) == 1
+
+
+@pytest.mark.parametrize("before", ["this version", "an earlier version"])
+@pytest.mark.parametrize("move", ["the file", "the folder", "a deletion"])
+def test_the_budget_for_each_example_follows_the_device(client: Client, before, move):
+    step = ExamplePrivacy(clip_norm=1, noise_multiplier=2, sampling_rate=1)
+    settings = SPEC.client.model_copy(
+        update={"steps": 2, "example_privacy": step}
+    )  # epsilon 3.2 for one round, and 4.7 for two
+    text = "max_example_epsilon = 4\n" + ALLOWING.replace('"data"', json.dumps(str(client.folder / "data")))
+
+    def start(place):
+        (file := client.folder / place / "site.toml").parent.mkdir(exist_ok=True)
+        file.write_text(text)
+        return client.start(terms_of_policy(file, "toy", None)[1])
+
+    first = start("first")
+    if before == "an earlier version":  # which charged only the policy's log
+        first._budgets, first._ledger = None, Ledger(DurableFolder(first.terms.home))
+    assert first.take_part(client.cloud.open_round(1, settings=settings)).state == "counted"
+    assert "epsilon 3.19 of 4 for each example" in start("first").spent()
+    if move == "the folder":
+        (client.folder / "first").rename(client.folder / "second")
+    elif move == "a deletion":
+        shutil.rmtree(client.folder / "first")
+    for place in ("second", "first"):
+        assert start(place).take_part(client.cloud.open_round(2, settings=settings)).reason.startswith("budget:")
+        assert "epsilon 3.19 of 4" in start(place).spent()

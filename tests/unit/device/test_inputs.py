@@ -3,6 +3,7 @@
 import errno
 import io
 import json
+import re
 from datetime import timedelta
 from pathlib import Path
 from unittest.mock import ANY
@@ -17,7 +18,7 @@ from edgetrain.device.disk import Disk
 from edgetrain.device.folders import Files
 from edgetrain.device.running import Pauses, Runner
 from edgetrain.device.sources import StandardInput
-from edgetrain.errors import ApiRefused, UsageError
+from edgetrain.errors import UsageError
 from edgetrain.sdk.fleet.devices import list_devices
 from tests.helpers.fakes.api import detector
 from tests.helpers.fakes.pictures import jpeg
@@ -185,8 +186,8 @@ def test_an_earlier_device_gets_detectors_and_otherwise_advice(machine, cloud, m
         cloud.roll_out(3, model="rows")
         cloud.rollouts.roll_back("objects")
         cloud.now += timedelta(days=2).total_seconds()
-        with pytest.raises(ApiRefused, match=r"version 2 of task objects is not a detector.*upgrade Edgetrain"):
-            device.sync()
+        device.sync()
+        assert re.search(r"version 2 of task objects is not a detector.*upgrade Edgetrain", machine.messages[-1])
     (report,) = list_devices(cloud.devices).devices[0].tasks
     assert (report.version, report.failure, report.upgrade_for) == (1, None, 2)
     assert not [asked for asked in cloud.asked if asked.startswith("file") and "/000001/" not in asked]

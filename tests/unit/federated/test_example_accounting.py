@@ -7,10 +7,16 @@ import dp_accounting
 import pytest
 
 from edgetrain.contracts import ExamplePrivacy
-from edgetrain.federated.privacy.examples import ORDERS, example_epsilon, example_noise, is_within
+from edgetrain.federated.privacy.examples import (
+    RDP_ORDERS,
+    calibrate_example_noise,
+    compute_rdp_epsilon,
+    compute_tight_epsilon,
+    is_dominated,
+)
 
 DELTA = 1e-5
-WHOLE_ORDERS = [order for order in ORDERS if order == int(order)]
+WHOLE_ORDERS = [order for order in RDP_ORDERS if order == int(order)]
 
 
 def release(noise: float, rate: float, steps: int) -> tuple[ExamplePrivacy, int]:
@@ -38,35 +44,35 @@ def by(accountant, releases) -> float:
 )
 def test_epsilon_is_that_of_dp_accounting_where_a_whole_order_is_best(releases):
     wanted = by(dp_accounting.rdp.RdpAccountant(WHOLE_ORDERS), releases)
-    assert example_epsilon(releases, DELTA) == pytest.approx(wanted, rel=1e-6)
+    assert compute_rdp_epsilon(releases, DELTA) == pytest.approx(wanted, rel=1e-6)
 
 
 @pytest.mark.parametrize("one", [release(0.3, 0.001, 20), release(0.7, 0.004, 5000), release(1.1, 0.1, 300)])
 def test_fractional_orders_are_between_the_two_methods_of_dp_accounting(one):
     """Its series for these orders is an upper bound, and its distribution of the losses is almost exact."""
-    above = by(dp_accounting.rdp.RdpAccountant(ORDERS), [one])
+    above = by(dp_accounting.rdp.RdpAccountant(RDP_ORDERS), [one])
     below = by(dp_accounting.pld.PLDAccountant(value_discretization_interval=1e-2), [one])
-    assert max(below, 0.97 * above) < example_epsilon([one], DELTA) <= above * (1 + 1e-9)
+    assert max(below, 0.97 * above) < compute_rdp_epsilon([one], DELTA) <= above * (1 + 1e-9)
 
 
 def test_no_steps_reveal_nothing():
-    assert example_epsilon([], DELTA) == example_epsilon([release(1, 0.1, 0)], DELTA) == 0
+    assert compute_rdp_epsilon([], DELTA) == compute_rdp_epsilon([release(1, 0.1, 0)], DELTA) == 0
 
 
 @pytest.mark.parametrize(("epsilon", "rate", "steps"), [(0.1, 0.1, 100), (1, 1, 20), (8, 0.02, 2000)])
 def test_the_noise_for_an_epsilon_is_the_smallest_that_suffices(epsilon, rate, steps):
-    noise = example_noise(epsilon, DELTA, rate, steps)
-    assert example_epsilon([release(noise, rate, steps)], DELTA) <= epsilon
-    assert example_epsilon([release(noise / 1.002, rate, steps)], DELTA) > epsilon
+    noise = calibrate_example_noise(epsilon, DELTA, rate, steps)
+    assert compute_rdp_epsilon([release(noise, rate, steps)], DELTA) <= epsilon
+    assert compute_rdp_epsilon([release(noise / 1.002, rate, steps)], DELTA) > epsilon
 
 
 def test_impossible_values_are_refused():
     with pytest.raises(ValueError, match=r"epsilon is 0\.001: 1,000 steps cannot reach it"):
-        example_noise(0.001, DELTA, 1, 1000)
+        calibrate_example_noise(0.001, DELTA, 1, 1000)
     with pytest.raises(ValueError, match="delta is 0: expected"):
-        example_epsilon([], 0)
+        compute_rdp_epsilon([], 0)
     with pytest.raises(ValueError, match="has -1 steps"):
-        example_epsilon([release(1, 0.1, -1)], DELTA)
+        compute_rdp_epsilon([release(1, 0.1, -1)], DELTA)
 
 
 def test_a_function_without_numpy_can_load_it():
@@ -84,6 +90,44 @@ def test_steps_within_those_of_a_round_never_have_a_larger_epsilon(rounds: int, 
 
     allowed = steps(2, 0.25, 8)
     tried = [steps(noise, rate, count) for noise in (1, 2, 4) for rate in (0.02, 0.25, 1) for count in (1, 9, 900)]
-    within = [one for one in tried if is_within(one, allowed)]
+    within = [one for one in tried if is_dominated(one, allowed)]
     assert steps(2, 0.02, 900) in within
-    assert max(example_epsilon(one * rounds, delta) for one in within) <= example_epsilon(allowed * rounds, delta)
+    assert max(compute_rdp_epsilon(one * rounds, delta) for one in within) <= compute_rdp_epsilon(
+        allowed * rounds, delta
+    )
+
+
+@pytest.mark.parametrize(
+    "releases",
+    [
+        [release(1.9, 0.1, 300)],
+        [release(2, 0.25, 1)],
+        [release(0.7, 0.004, 5000)],
+        [release(5, 1, 10)],
+        [release(5, 0.999, 10)],
+        [release(3, 0.05, 200), release(6, 0.25, 50), release(12, 1, 1)],
+    ],
+)
+@pytest.mark.slow
+def test_the_tight_epsilon_is_that_of_the_distribution_of_the_losses(releases):
+    """The reference rounds up, by less than a thousandth."""
+    wanted = by(dp_accounting.pld.PLDAccountant(value_discretization_interval=2e-4), releases)
+    assert (
+        0.999 * wanted
+        <= compute_tight_epsilon(releases, DELTA)
+        <= 1.015 * wanted
+        < compute_rdp_epsilon(releases, DELTA)
+    )
+
+
+@pytest.mark.slow
+def test_a_nearly_discrete_loss_keeps_a_bound():
+    for one in (release(0.6, 0.1, 10), release(1, 0.01, 100)):
+        wanted = by(dp_accounting.pld.PLDAccountant(value_discretization_interval=1e-3), [one])
+        assert wanted <= compute_tight_epsilon([one], DELTA) <= compute_rdp_epsilon([one], DELTA)
+
+
+def test_the_tight_accountant_needs_less_noise():
+    noise = calibrate_example_noise(3, DELTA, 0.1, 100, is_tight=True)
+    assert 2.99 < compute_tight_epsilon([release(noise, 0.1, 100)], DELTA) <= 3
+    assert noise < 0.95 * calibrate_example_noise(3, DELTA, 0.1, 100)

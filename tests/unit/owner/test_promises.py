@@ -156,10 +156,19 @@ def test_tasks_that_train_at_once_share_the_limit(client: Client):
 def test_a_deleted_log_gives_nothing_back(client: Client, lost: str, then):
     WithPolicy(client).turn(**OWN)
     shutil.rmtree(client.folder / lost)
+    owner = then(client)
+    assert (owner.turn(2, **OWN), owner.spent(), owner.turn(3, **OWN)) == (True, EPSILON[2], False)
+
+
+def test_a_deleted_log_stops_a_device_whose_totals_are_only_there(client: Client):
+    WithPolicy(client).turn(**OWN)
+    shutil.rmtree(client.folder / "policy")
+    place = client.folder / "device" / "ledger.json"
+    place.write_text(json.dumps({name: json.loads(place.read_text())[name] for name in ("name", "home")}))
     with pytest.raises(DeviceLedgerUnusable, match=r"charged last, is missing: restore it, or remove .*ledger\.json"):
-        then(client).turn(2, **OWN)
-    (client.folder / "device" / "ledger.json").unlink()
-    assert then(client).turn(2, **OWN)
+        WithOptions(client).turn(2, **OWN)
+    place.unlink()
+    assert WithOptions(client).turn(2, **OWN)
 
 
 # --- what earlier versions have stored

@@ -8,7 +8,7 @@ from edgetrain.cli.display.following import closing_words
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunRecord, TaskOrigin
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.conditions import conditions_of, remarks_on
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_tight_epsilon
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.history.reading import read_facts
 from edgetrain.reporting.page import report
@@ -40,7 +40,7 @@ def test_a_rounds_terms_have_its_steps_and_the_noise_for_all_rounds(federation, 
     settings = terms_of(federation.record(keys.run_record(RUN), RunRecord), federation.cohort_record()).settings
     privacy = settings.example_privacy
     assert (settings.steps, privacy.sampling_rate, privacy.clip_norm) == (steps, 0.25, 0.5)
-    assert 2.99 < example_epsilon([(privacy, 7 * steps)], 1e-5) <= 3
+    assert 2.99 < compute_tight_epsilon([(privacy, 7 * steps)], 1e-5) <= 3
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_more_rounds_do_not_exceed_the_epsilon(federation):
     given = {"run_id": RUN, "example_privacy": {"epsilon": 2}}
     federation.start(rounds=2, **given)
     federation.play()
-    with pytest.raises(PrivacyBudgetSpent, match=r"3 rounds would bring run 'run-1' to epsilon 2\.4 per example"):
+    with pytest.raises(PrivacyBudgetSpent, match=r"3 rounds would bring run 'run-1' to epsilon 2\.42 per example"):
         federation.start("longer", rounds=3, **given)
     assert federation.state_table.run(RUN).rounds == 2
     assert federation.start("resumed", rounds=2, **given).next_round == 2
@@ -98,12 +98,12 @@ def test_with_a_noise_multiplier_more_rounds_have_a_larger_epsilon(federation):
     federation.start("longer", rounds=2, run_id=RUN, example_privacy=NOISY)
     federation.play(2)
     epsilons = [one.example_epsilon for one in read_run(deployed(federation), RUN).rounds]
-    assert epsilons == [example_epsilon([(STEP, steps)], 1e-5) for steps in (STEPS, 2 * STEPS)]
+    assert epsilons == [compute_tight_epsilon([(STEP, steps)], 1e-5) for steps in (STEPS, 2 * STEPS)]
 
 
 def test_the_epsilon_is_shown_under_its_own_name(federation, capsys):
     lineage = published(federation, RUN, example_privacy=NOISY).lineage
-    epsilon = example_epsilon([(STEP, 2 * STEPS)], 1e-5)
+    epsilon = compute_tight_epsilon([(STEP, 2 * STEPS)], 1e-5)
     assert (lineage["example_epsilon"], lineage["example_delta"]) == (epsilon, 1e-5)
     assert not {"epsilon", "dataset_id"} & lineage.keys()
     words, document = f"epsilon {epsilon:.3g} per example at delta 1e-05", read_run(deployed(federation), RUN)
@@ -122,7 +122,7 @@ def test_epsilon_is_composed_along_the_base_versions_with_the_task_once(federati
     statistics = ExamplePrivacy(clip_norm=1, noise_multiplier=4, sampling_rate=1)
     for count, base in enumerate((None, 1, 2), 1):
         manifest = published(federation, f"run-{count}", example_privacy=NOISY, base_version=base)
-        wanted = example_epsilon([(statistics, 1), (STEP, count * 2 * STEPS)], 1e-5)
+        wanted = compute_tight_epsilon([(statistics, 1), (STEP, count * 2 * STEPS)], 1e-5)
         assert manifest.lineage["example_epsilon"] == wanted
     assert {condition.state for condition in conditions_of(manifest)} == {"holds"}
 

@@ -11,7 +11,7 @@ import edgetrain
 from edgetrain.cli.display.following import spent_privacy
 from edgetrain.contracts import ClientSettings, ExamplePrivacy
 from edgetrain.errors import DataInvalid, TaskInvalid, TrainingFailed
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_tight_epsilon
 from edgetrain.runtime.trainers.calls import Misused
 from edgetrain.runtime.trainers.dp_sgd import call_train
 from edgetrain.runtime.trainers.program import load_program
@@ -102,7 +102,7 @@ def test_a_simulation_composes_the_rounds_and_says_whose_word_that_is(tmp_path: 
     given = {"data": {"a": (X, Y)}, "test": (X, Y), "processes": 1, "progress": False, "folder": tmp_path / "run"}
     run = edgetrain.simulate(noisy_trainer(tmp_path), **noise, **given).run
 
-    words = f"epsilon {example_epsilon([(STEP, 24)], 1e-5):.3g} per example at delta 1e-05, as declared by the trainer"
+    words = f"epsilon {compute_tight_epsilon([(STEP, 24)], 1e-5):.3g} per example at delta 1e-05, as declared by the trainer"
     assert spent_privacy(run).startswith(words)
     (report,) = (tmp_path / "run").rglob("report.html")
     assert words in report.read_text()

@@ -18,6 +18,7 @@ from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.runtime import private_steps
 from edgetrain.runtime.private_steps import NoisyGradients, poisson_batches
 from edgetrain.runtime.program import TrainingProgram
+from edgetrain.runtime.steps import DeclaredSize
 from edgetrain.runtime.updates import make_update
 from edgetrain.tasks.compiler import exporting
 from edgetrain.tasks.compiler.variables import program_weights
@@ -126,6 +127,14 @@ def test_each_step_has_new_gaussian_noise_also_with_an_empty_batch(size):
     steps = np.array([noisy.of(0, pytest.fail, 1.0)[0] for _ in range(60_000 // size)])
     assert stats.kstest(steps.ravel(), "norm", (0, 0.5 * 3 / 20)).pvalue > 0.01
     assert np.abs(np.corrcoef(steps) - np.eye(len(steps))).max() < 5 / math.sqrt(size)
+
+
+@pytest.mark.usefixtures("no_noise")
+def test_a_declared_size_divides_the_sum_in_place_of_the_true_one(network, program, examples):
+    x, y = examples(9)
+    declared = DeclaredSize.model_construct(**dict(private()), examples=18)
+    true, half = (step_of(program, network.weights, x, y, settings) for settings in (private(), declared))
+    assert np.linalg.norm(true - 2 * half) < 1e-4 * np.linalg.norm(true)
 
 
 @pytest.mark.usefixtures("fixed_secrets")

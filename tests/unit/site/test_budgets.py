@@ -12,7 +12,7 @@ from edgetrain.api.runs.watched_rounds import shown_of
 from edgetrain.cli.display import scores
 from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunRecord, program_hash
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.federated.privacy.site_budgets import metrics_noise
 from edgetrain.history.rounds import RunHistory
 from edgetrain.runtime.metrics import noisy_tallies, tallies
@@ -46,7 +46,7 @@ def play_all(operator: Operator) -> ReportedRound:
 
 
 def spent_by(site: PlayedSite) -> float:
-    return example_epsilon(site.records()[-1].spent.example_steps, site.policy.delta)
+    return compute_rdp_epsilon(site.records()[-1].spent.example_steps, site.policy.delta)
 
 
 def recomputed(site: PlayedSite) -> float:
@@ -198,7 +198,7 @@ def test_the_chosen_noise_is_for_the_tasks_sampling_rate(operator: Operator) -> 
     north.run()
     client = begun(operator, sites=["north"]).client
     assert (client.example_privacy.sampling_rate, client.steps) == (1, 1)
-    assert example_epsilon([(client.example_privacy, 2 * 2)], north.policy.delta) == pytest.approx(8, rel=0.01)
+    assert compute_rdp_epsilon([(client.example_privacy, 2 * 2)], north.policy.delta) == pytest.approx(8, rel=0.01)
 
 
 def test_a_sum_of_noisy_and_exact_tallies_has_the_noise_that_it_states() -> None:

@@ -141,8 +141,8 @@ def test_without_room_in_the_budget_the_answer_does_not_say_how_the_work_has_end
     assert (north.records("refused")[0].output.result.refusal, spent(north)) == ("budget", (2, 1))
 
 
-@pytest.mark.parametrize(("epsilon", "refusal", "paid"), [(8, None, 2), (2.5, "budget", 1)])
-def test_a_failure_is_charged_although_another_attempt_has_a_result(north: PlayedSite, epsilon, refusal, paid):
+@pytest.mark.parametrize(("epsilon", "paid"), [(8, 2), (2.5, 1)])
+def test_a_failure_is_charged_although_another_attempt_has_a_result(north: PlayedSite, epsilon, paid):
     """Otherwise waking a site twice would choose, for the price of one training, the noise with which an update keeps a limit."""
     north.allow({"max_example_epsilon": epsilon})
     opened(north)
@@ -153,7 +153,7 @@ def test_a_failure_is_charged_although_another_attempt_has_a_result(north: Playe
     for attempt in (failing, other):
         north.courier.send(north.policy, attempt)
 
-    assert (north.operator.outcome("north").result.refusal, spent(north)[1]) == (refusal, paid)
+    assert (north.operator.outcome("north").result.refusal, spent(north)[1]) == ("failed", paid)
 
 
 @pytest.mark.parametrize(("when", "paid", "events"), [("training", 2, 1), ("sending", 1, 1), ("answering", 1, 0)])

@@ -9,7 +9,7 @@ from edgetrain import keys
 from edgetrain.cli.display.site_log import show_log
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, program_hash
 from edgetrain.federated import weights
-from edgetrain.federated.privacy.examples import example_epsilon
+from edgetrain.federated.privacy.examples import compute_rdp_epsilon
 from edgetrain.runtime.trainers.program import load_program
 from edgetrain.sdk.sites.log import read_log
 from edgetrain.sdk.tasks.programs import upload_program
@@ -42,7 +42,7 @@ def with_trainer(operator: Operator, folder: Path, declared: str = AS_ASKED, bud
 
 
 def test_rounds_are_charged_until_the_budget_is_spent(operator: Operator, tmp_path: Path, capsys) -> None:
-    two_rounds = example_epsilon([(STEP, 2 * STEPS)], 1e-5)
+    two_rounds = compute_rdp_epsilon([(STEP, 2 * STEPS)], 1e-5)
     north = with_trainer(operator, tmp_path, budget=two_rounds + 0.01)
     operator.begin(sites=["north"], **DP_SGD)
     operator.play(1)
@@ -104,7 +104,7 @@ def test_the_code_gets_one_row_of_each_person(operator: Operator, tmp_path: Path
 
 @pytest.mark.parametrize(("declared", "states"), [(AS_ASKED, ["counted", "refused"]), ("[]", ["refused"] * 2)])
 def test_a_device_with_a_policy_is_charged_alike(tmp_path: Path, declared: str, states: list[str]) -> None:
-    owner, one_round = Owner(Client(tmp_path), is_site=False), example_epsilon([(STEP, STEPS)], 1e-5)
+    owner, one_round = Owner(Client(tmp_path), is_site=False), compute_rdp_epsilon([(STEP, STEPS)], 1e-5)
     owner.offer(noisy_trainer(tmp_path, declared))
     owner.client._load = load_program
     rules = f'data = "data"\nprograms = ["{owner.program}"]\ntrainers = ["{owner.code}"]\nmin_examples = 5'

@@ -33,10 +33,11 @@ def described(folders, min_group=1, options=USUAL):
 
     def tally(question):
         sent = TallyQuestion.model_validate_json(question.model_dump_json())
-        return np.sum([tally_of(folder, options, sent, min_group) for folder in folders], 0)
+        return np.sum([tally_of(folder, options, sent, min_group) for folder in folders if said[folder].can_tally], 0)
 
-    said = [columns_of(folder, options, min_group).model_dump_json() for folder in folders]
-    return describe(lambda: [*map(SiteColumns.model_validate_json, said)], tally)
+    texts = {folder: columns_of(folder, options, min_group).model_dump_json() for folder in folders}
+    said = {folder: SiteColumns.model_validate_json(text) for folder, text in texts.items()}
+    return describe(lambda: [said[folder] for folder in folders], tally)
 
 
 def sites(folder, *frames):

@@ -17,6 +17,7 @@ from edgetrain.cli.display.site_log import show_check
 from edgetrain.contracts import InvitedTask, SiteData, SitePolicy, TaskPolicy
 from edgetrain.errors import DataFileInvalid, SiteInvalid
 from edgetrain.owner.data import read_examples
+from edgetrain.sdk.sites.checking import ONLY_HERE
 from edgetrain.site.policy_file import read_policy
 from edgetrain.tasks.compiler.building import load_or_build
 from tests.helpers.fakes.programs import SPEC
@@ -194,10 +195,25 @@ def test_a_site_joins_only_with_its_own_invitation(changes, sentence):
 
 def test_the_check_counts_the_examples_and_says_what_would_leave():
     (task,) = server().check().tasks
-    assert (task.data, task.examples, task.test_examples, task.notes[1:]) == ("../my data", 81, 19, ())
+    assert (task.data, task.examples, task.test_examples, task.notes[2:]) == ("../my data", 81, 19, ())
+    assert task.notes[0] == ONLY_HERE
     assert task.leaves[0] == "a model update of 8 numbers in each round, masked, in a sum of at least 2 sites"
     assert not any("loss" in sentence for sentence in task.leaves)
     assert "its version of Edgetrain" in task.leaves
+
+
+def test_a_new_policy_with_a_budget_declares_a_round_size():
+    server()
+    site = new_site(
+        invitation(account=None, tasks={"toy": InvitedTask(program="a" * 64, spec=SPEC)}),
+        "my data",
+        epsilon=8,
+        progress=False,
+    )
+    assert read_policy(Path("site.toml")).tasks["toy"].declared_examples == 80  # of 81 to train on, and 19 to test
+    assert not any("declared_examples" in note for note in site.check().tasks[0].notes)
+    Path("site.toml").write_text(Path("site.toml").read_text().replace("declared_examples = 80", ""))
+    assert "set declared_examples = 80" in CliRunner().invoke(app, ["site", "check"]).output
 
 
 @pytest.mark.parametrize("spec", [SPEC, None])

@@ -102,7 +102,7 @@ def test_the_rounds_of_a_day_are_limited(operator: Operator):
     operator.play(1)
     operator.open(2)
     operator.let_work()
-    assert (operator.outcome("north").result.refusal, north.reads) == ("rate", 1)
+    assert (operator.outcome("north").result.refusal, north.reads) == ("rate", 2)
     operator.now += 86_400
     operator.hand_out(2, "tomorrow")
     operator.let_work("north")
@@ -122,7 +122,7 @@ def test_the_ledger_holds_the_budget_of_single_examples(operator: Operator):
         north.restart()
     operator.open(3)
     operator.let_work("north")
-    assert (operator.outcome("north").result.refusal, north.reads) == ("budget", 2)
+    assert (operator.outcome("north").result.refusal, north.reads) == ("budget", 4)
     assert read_log(north.store, north.policy, 1).example_epsilon == pytest.approx(epsilon(2), rel=0.01)
 
 
@@ -138,7 +138,7 @@ def test_the_ledger_holds_the_budget_of_the_whole_site(operator: Operator):
     operator.reserve(2)
     operator.open(2)
     operator.let_work("north")
-    assert (operator.outcome("north").result.refusal, north.reads) == ("budget", 1)
+    assert (operator.outcome("north").result.refusal, north.reads) == ("budget", 2)
 
 
 def test_of_two_results_that_fit_the_budget_alone_only_one_leaves(operator: Operator):

@@ -89,10 +89,10 @@ def test_a_failed_upload_repeats_neither_download_nor_training(operator: Operato
     link.is_down = True
     with pytest.raises(ApiUnavailable):
         north.run()
-    before, link.is_down = (link.moved["down"], north.reads), False
+    before, link.is_down = (link.moved["down"], north.program.calls), False
     north.restart()
     north.run()
-    assert (link.moved["down"], north.reads, link.moved["up"]) == (*before, len(update_of(operator)))
+    assert (link.moved["down"], north.program.calls, link.moved["up"]) == (*before, len(update_of(operator)))
 
 
 def test_parts_of_another_update_are_dropped(operator: Operator, north: PlayedSite):

@@ -58,7 +58,7 @@ export type InputColumn = Read<typeof InputColumn>;
 
 export const ImageFit = record({
   resize: optional(number),
-  interpolation: orElse(oneOf("bilinear", "bicubic"), "bilinear"),
+  interpolation: optional(oneOf("bilinear", "bicubic")),
 });
 export type ImageFit = Read<typeof ImageFit>;
 

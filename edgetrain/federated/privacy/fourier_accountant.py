@@ -1,0 +1,77 @@
+"""Compute the tight epsilon of Poisson-subsampled Gaussian steps from the moments of their privacy loss, with the standard library alone.
+
+The privacy loss L of a composition is the sum of its steps' losses, so its moment-generating function M(z) = E[exp(z L)] is the product of
+theirs. For any real part of z above 0, the hockey-stick divergence is an integral of M along a vertical line (Alghamdi et al., "The
+Saddle-Point Accountant for Differential Privacy", ICML 2023):
+
+    delta(epsilon) = 1 / (2 pi) * integral of M(z) exp(-z epsilon) / (z (z + 1)) over the imaginary part of z
+
+The trapezoidal rule can only overestimate it: by Poisson's summation formula its error is a sum of further, positive deltas. The integral
+is cut off where M has become negligible. Adding an example and removing one have different losses, and the larger delta counts.
+
+This is what an accountant of privacy loss distributions computes. Functions and devices lack dp-accounting and SciPy, so its result
+serves as the reference in `tests/unit/federated/test_example_accounting.py`.
+"""
+
+import cmath
+from collections.abc import Mapping
+from functools import lru_cache
+from math import log, pi
+from typing import Final
+
+from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
+
+#: (noise multiplier, sampling rate) -> the number of such steps.
+StepCounts = Mapping[tuple[float, float], int]
+#: The points are so dense that the trapezoidal rule adds about exp(-this) times delta.
+ALIASING: Final = 8
+#: The integral ends where the rest is below this share of delta. The result keeps `MARGIN` of delta in reserve for that.
+NEGLIGIBLE, MARGIN = 1e-5, 1e-3
+#: Few steps at a small rate have a loss that is nearly discrete, and an integral that needs more points than this.
+MAX_POINTS: Final = 64
+#: The result is sought down to this share of the known bound, by so many bisections.
+MIN_SHARE, BISECTIONS = 0.6, 24
+
+
+def tighten_epsilon(steps: StepCounts, delta: float, bound: float, order: float) -> float:
+    """Return an epsilon of at most `bound`, which is the Renyi accountant's at its best `order`. It stays if the integral does not end."""
+    tilt = order - 1
+    spacing = 2 * pi * tilt / (ALIASING - log(delta))
+    low, high = MIN_SHARE * bound, bound
+    lines = [
+        _sample_line(steps, tilt, spacing, log(NEGLIGIBLE * delta) + tilt * low, is_removal)
+        for is_removal in (True, False)
+    ]
+    if not all(lines):
+        return bound
+
+    def compute_delta(epsilon: float) -> float:
+        sums = (
+            sum((1 if z.imag else 0.5) * (cmath.exp(moment - z * epsilon) / (z * (z + 1))).real for z, moment in line)
+            for line in lines
+        )
+        return max(sums) * spacing / pi
+
+    for _ in range(BISECTIONS):
+        middle = (low + high) / 2
+        low, high = (low, middle) if compute_delta(middle) <= delta * (1 - MARGIN) else (middle, high)
+    return high
+
+
+def _sample_line(
+    steps: StepCounts, tilt: float, spacing: float, log_limit: float, is_removal: bool
+) -> list[tuple[complex, complex]]:
+    """Return z with log M(z) for z = tilt + i k spacing, until the rest of the integral is below the limit; nothing if it never is."""
+    line = []
+    for k in range(MAX_POINTS):
+        z = complex(tilt, k * spacing)
+        moment = sum(
+            count * _cached_moment(noise, rate, z + 1 if is_removal else -z) for (noise, rate), count in steps.items()
+        )
+        line.append((z, complex(moment)))
+        if k and moment.real - log(pi * z.imag) < log_limit:  # the integral of 1 / t^2 from here on is 1 / t
+            return line
+    return []
+
+
+_cached_moment = lru_cache(maxsize=4096)(compute_log_moment)

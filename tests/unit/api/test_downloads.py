@@ -1,0 +1,56 @@
+"""Who may download a version."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from edgetrain import keys
+from edgetrain.contracts.records import VersionAccess
+from edgetrain.stores import version_access
+from tests.helpers.api.gateway import Api
+
+FILES = {keys.WEIGHTS_FILE: b"weights"}
+RUN = {"architecture": "federated", "run_id": "of-functions"}
+
+
+@pytest.fixture
+def api(monkeypatch) -> Api:
+    """A deployment with a run of functions and one of devices."""
+    made, parse = Api(), version_access.parse_record
+    for run_id, devices in {"of-functions": b"", "of-devices": b"5"}.items():
+        made.versions.put(keys.run_record(run_id), devices)
+
+    def parse_or_fake(body, key, kind):
+        return (
+            SimpleNamespace(input=SimpleNamespace(devices=body)) if key.startswith("runs/") else parse(body, key, kind)
+        )
+
+    monkeypatch.setattr(version_access, "parse_record", parse_or_fake)
+    return made
+
+
+def statuses(api: Api, version: int) -> list[int]:
+    """Return the status for a person, an administrator, an operator, and a script with the scope `release`."""
+    callers = [{"cognito:groups": f"[{group}]"} for group in ("", "admins", "operators")] + [
+        {"scope": "edgetrain/release"}
+    ]
+    return [api.ask("GET", f"/models/ward/{version}/download", claims=claims).status for claims in callers]
+
+
+@pytest.mark.parametrize("origin", [{"sites": "north,south"}, {"run_id": "of-devices"}, {"run_id": "deleted"}])
+def test_a_version_of_sites_or_devices_is_closed_until_it_is_opened(api: Api, origin):
+    api.versions.publish("ward", 1, FILES, RUN | origin)
+    api.versions.publish("ward", 2, FILES, RUN | {"base_version": 1, "example_uses": {}})
+    assert statuses(api, 1) == statuses(api, 2) == [403, 403, 200, 200]
+    api.versions.put(keys.model_file("ward", 1, keys.SIGNATURE_FILE), b"rolled out")
+    assert (statuses(api, 1)[0], statuses(api, 2)[0]) == (200, 403)
+    for version, is_open in ((1, False), (2, True)):
+        decision = VersionAccess(is_open=is_open, decided_at="2026-01-01")
+        api.versions.put(keys.model_file("ward", version, keys.ACCESS_FILE), decision.model_dump_json().encode())
+    assert (statuses(api, 1)[0], statuses(api, 2)[0]) == (403, 200)
+
+
+@pytest.mark.parametrize("lineage", [RUN, {"architecture": "central"}, RUN | {"sites": "north", "example_uses": {}}])
+def test_other_versions_are_open(api: Api, lineage):
+    api.versions.publish("ward", 1, FILES, lineage)
+    assert statuses(api, 1) == [200] * 4
