@@ -32,7 +32,7 @@ from edgetrain.datasets.owners import numbered
 from edgetrain.datasets.sources import ClientPart, ClientSource
 from edgetrain.datasets.synthetic.writers import GeneratedWriters
 from edgetrain.datasets.train_test_split import HoldOut
-from edgetrain.federated.privacy.accounting import noise_for
+from edgetrain.federated.privacy.accounting import calibrate_noise
 from edgetrain.federated.weights import decode
 from edgetrain.tasks.builtin.digits import Digits
 from edgetrain.tasks.builtin.femnist import Femnist
@@ -170,7 +170,7 @@ def measure(task: str, cohorts: Sequence[int], rounds: int, seeds: Sequence[int]
     for clients in cohorts:
         drawn = COHORTS[clients]
         noises = {
-            epsilon: None if epsilon is None else noise_for(epsilon, DELTA, drawn / clients, rounds)
+            epsilon: None if epsilon is None else calibrate_noise(epsilon, DELTA, drawn / clients, rounds)
             for epsilon in EPSILONS
         }
         for seed in seeds:

@@ -6,9 +6,9 @@ from typing import Any, Final
 import numpy as np
 
 from edgetrain.contracts import ClientSettings, MaskedBytes, Masks, NumberFormat, TaskSpec, TensorSpec
-from edgetrain.federated.masking.seeds import context_of
+from edgetrain.federated.masking.seeds import encode_context
 from edgetrain.federated.masking.streams import Mask
-from edgetrain.federated.masking.updates import masked_numbers
+from edgetrain.federated.masking.updates import quantize_and_mask
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.formats import Int8
 from tools.golden_training import golden_terms
@@ -47,7 +47,7 @@ def masks_cases() -> list[dict[str, Any]]:
             form = NumberFormat(
                 cohort_size=5, max_abs_delta=8.0, max_examples=1024, fraction_bits=bits, masked_bytes=size
             )
-            found = masked_numbers(
+            found = quantize_and_mask(
                 shown, SPEC.model_copy(update={"statistics": statistics}), form, 1 if uniform else 37, Mask((SEED,))
             )
             cases.append(
@@ -86,7 +86,7 @@ def context_cases() -> list[dict[str, Any]]:
                     "masks": masks.model_dump(),
                     "number_format": form.model_dump(),
                     "ticket": {"run_id": "digits-1", "round": 3, "client": "porch"},
-                    "expected": context_of(masks, "digits-1", 3, "porch", size, noise).decode(),
+                    "expected": encode_context(masks, "digits-1", 3, "porch", size, noise).decode(),
                 }
             )
     return cases

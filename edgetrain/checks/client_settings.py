@@ -8,7 +8,7 @@ from edgetrain.checks.trainers import check_corrections, check_optimizer
 from edgetrain.contracts import CUSTOM_STRATEGY, WITH_CLIENT_SIDE, ClientHalf, ClientSettings, RunInput, TaskSpec
 from edgetrain.contracts.tunable import convert_values
 from edgetrain.errors import InvalidRunInput, StrategyInvalid
-from edgetrain.federated.privacy.example_settings import with_example_privacy
+from edgetrain.federated.privacy.example_settings import apply_example_privacy
 
 #: The clients' `proximal_mu` with `fedprox`, unless the input or the task has one.
 PROXIMAL_MU: Final = 0.01
@@ -50,7 +50,7 @@ def settings_of_run(run_input: RunInput, spec: TaskSpec, code: bytes) -> ClientS
     check_combinations(Draft(run_input, spec=spec, client=client))
     if spec.trainer is not None:
         check_corrections(run_input.strategy.name, client, spec.trainer)
-    return with_example_privacy(client, run_input, spec)
+    return apply_example_privacy(client, run_input, spec)
 
 
 def merged_settings(run_input: RunInput, of_task: ClientSettings) -> ClientSettings:

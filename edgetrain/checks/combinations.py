@@ -15,7 +15,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.contracts.trainers import DP_SGD, remark_on_statistics
 from edgetrain.errors import EdgetrainError, InvalidRunInput, UsageError
-from edgetrain.federated.privacy.example_settings import uncovered_task
+from edgetrain.federated.privacy.example_settings import find_task_obstacle
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ def _trainer(run: Draft) -> str:
 
 
 def _uncovered(run: Draft) -> str:
-    return str(run.spec and uncovered_task(run.spec))
+    return str(run.spec and find_task_obstacle(run.spec))
 
 
 def _without_model_to_promote(run: Draft) -> str:

@@ -38,11 +38,11 @@ from edgetrain.contracts import (
 from edgetrain.contracts.estimates import ExamplePrivacyPlan, PrivacyPlan
 from edgetrain.errors import DataNotFound, InvalidRunInput, ModelNotFound
 from edgetrain.federated import sampling
-from edgetrain.federated.privacy.accounting import planned_share
-from edgetrain.federated.privacy.budgets import refuse_without_privacy, with_run
-from edgetrain.federated.privacy.example_origins import check_example_epsilon, earlier_uses
-from edgetrain.federated.privacy.origins import PUBLIC_TEST, has_public_test, measured_clients, origins_of
-from edgetrain.federated.privacy.planning import check_delta, plan_example_privacy, plan_of_share
+from edgetrain.federated.privacy.accounting import plan_share
+from edgetrain.federated.privacy.budgets import charge_run, refuse_without_privacy
+from edgetrain.federated.privacy.example_origins import check_example_epsilon, collect_earlier_uses
+from edgetrain.federated.privacy.origins import PUBLIC_TEST, count_measured_clients, determine_origins, has_public_test
+from edgetrain.federated.privacy.planning import check_delta, make_privacy_plan, plan_example_privacy
 from edgetrain.support.function_memory import FunctionMemory
 
 #: The id of a planned run whose input has none.
@@ -195,8 +195,8 @@ def check_run(context: RunContext, given: Any) -> CheckedRun:
         base=base,
         keeper=keeper,
         peers=peers,
-        origins=None if wanted.privacy is None else origins_of(wanted, index, program, spec, base),
-        example_uses=None if wanted.example_privacy is None else earlier_uses(index, program, base),
+        origins=None if wanted.privacy is None else determine_origins(wanted, index, program, spec, base),
+        example_uses=None if wanted.example_privacy is None else collect_earlier_uses(index, program, base),
         site_needs=needs,
     )
 
@@ -217,9 +217,9 @@ def check_plan(context: RunContext, given: Any) -> PlannedRun:
         imported = len(run.index.clients)
         share = share_of_run(run_id or PLANNED, wanted, imported, run.origins)
         if (budget := context.budget(wanted.task)).epsilon is not None:
-            with_run(budget, share, *context.charges(budget))
-        measured = measured_clients(run.origins, imported)
-        privacy = plan_of_share(
+            charge_run(budget, share, *context.charges(budget))
+        measured = count_measured_clients(run.origins, imported)
+        privacy = make_privacy_plan(
             wanted, share, len(wanted.sites) or imported or wanted.devices, run.origins.earlier, measured
         )
     if wanted.example_privacy is not None and run.example_uses is not None:
@@ -234,7 +234,7 @@ def share_of_run(run_id: str, run_input: RunInput, clients: int, origins: RunOri
         InvalidRunInput: no amount of noise gives the run its epsilon.
     """
     try:
-        return planned_share(run_id, run_input, clients, measured_clients(origins, clients))
+        return plan_share(run_id, run_input, clients, count_measured_clients(origins, clients))
     except ValueError as error:
         raise InvalidRunInput(f"privacy.{error}; expected a larger one, or fewer rounds") from error
 

@@ -24,9 +24,14 @@ from edgetrain.contracts import (
 from edgetrain.contracts.privacy.examples import MOST_EXAMPLE_EPSILON, SAMPLING_RATE
 from edgetrain.contracts.sites.answers import by_cause
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
-from edgetrain.federated.privacy.example_settings import private_steps, with_example_privacy
+from edgetrain.federated.privacy.example_settings import apply_example_privacy, count_private_steps
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
-from edgetrain.federated.privacy.site_budgets import Steps, default_noise, epsilon_after, measurement
+from edgetrain.federated.privacy.site_budgets import (
+    Steps,
+    calibrate_default_noise,
+    compute_site_epsilon,
+    list_measurement_steps,
+)
 
 Declared = Mapping[str, SiteDeclaration]
 #: Rounds a chosen epsilon, so that people can read and repeat it.
@@ -49,7 +54,7 @@ def needs_of(
     """
     tasks = {site: one.tasks[wanted.task] for site, one in declared.items() if wanted.task in one.tasks}
     budgets = {site: budget for site in tasks if (budget := declared[site].budget) is not None}
-    measuring = {site: measurement(tasks[site].metrics_noise, spec) for site in budgets}
+    measuring = {site: list_measurement_steps(tasks[site].metrics_noise, spec) for site in budgets}
     unmasked = [site for site in tasks if lacks_masks(wanted, declared[site])]
     needs_noise = wanted.example_privacy is None and wanted.privacy is None and not wanted.is_evaluation
     noiseless = list(budgets) if needs_noise else []
@@ -81,8 +86,8 @@ def _default_privacy(
     wanted: RunInput, spec: TaskSpec, budgets: Mapping[str, DeclaredBudget], measuring: Mapping[str, Steps], rate: float
 ) -> ExamplePrivacySettings:
     """Return the settings for the site that has least left, of those that have anything left."""
-    steps = wanted.rounds * private_steps(merged_settings(wanted, spec.client), rate)
-    noises = {site: default_noise(budget, measuring[site], rate, steps) for site, budget in budgets.items()}
+    steps = wanted.rounds * count_private_steps(merged_settings(wanted, spec.client), rate)
+    noises = {site: calibrate_default_noise(budget, measuring[site], rate, steps) for site, budget in budgets.items()}
     spent = [site for site, noise in noises.items() if noise is None]
     if len(spent) == len(budgets) or not _has_quorum(wanted, spent):
         causes = ((site, f"budget: {_spent(budgets[site])}, which leaves no room for this run") for site in spent)
@@ -116,11 +121,11 @@ def _uses(
     """Return what the run takes of each budget. A run that may end early needs room only for its first round."""
     if wanted.example_privacy is None or not budgets:
         return ()
-    client = with_example_privacy(merged_settings(wanted, spec.client), wanted, spec)
+    client = apply_example_privacy(merged_settings(wanted, spec.client), wanted, spec)
     assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
     step, steps = client.example_privacy, client.steps or 0
     least = steps * (wanted.rounds if wanted.target is None and wanted.budget_dollars is None else 1)
-    needed = {site: epsilon_after(budget, [(step, least)]) for site, budget in budgets.items()}
+    needed = {site: compute_site_epsilon(budget, [(step, least)]) for site, budget in budgets.items()}
     short = [site for site, budget in budgets.items() if needed[site] > budget.epsilon]
     if not _has_quorum(wanted, short):
         causes = (
@@ -136,12 +141,12 @@ def _uses(
 
 
 def _use(site: str, budget: DeclaredBudget, training: Steps, measuring: Steps) -> BudgetUse:
-    trained, measured = epsilon_after(budget, training), epsilon_after(budget, [*training, *measuring])
+    trained, measured = compute_site_epsilon(budget, training), compute_site_epsilon(budget, [*training, *measuring])
     after, lacks = (measured, None) if measured <= budget.epsilon else (trained, "metrics")
     if trained > budget.epsilon:
         after, lacks = budget.epsilon, "all rounds"
-    return BudgetUse(site=site, budget=budget.epsilon, before=epsilon_after(budget), after=after, lacks=lacks)
+    return BudgetUse(site=site, budget=budget.epsilon, before=compute_site_epsilon(budget), after=after, lacks=lacks)
 
 
 def _spent(budget: DeclaredBudget) -> str:
-    return f"epsilon {epsilon_after(budget):.3g} of {budget.epsilon:g} is spent"
+    return f"epsilon {compute_site_epsilon(budget):.3g} of {budget.epsilon:g} is spent"

@@ -15,7 +15,7 @@ from edgetrain.datasets.opening import BOXES, Folder
 from edgetrain.datasets.splits import Split
 from edgetrain.datasets.train_test_split import HoldOut, StableHoldOut, own_test_set
 from edgetrain.errors import DataFileInvalid, TicketDeclined
-from edgetrain.owner.data import as_setting, examples_in, folder_of, read_by_trainer
+from edgetrain.owner.data import format_as_setting, open_owner_folder, read_by_trainer, read_opened_examples
 from edgetrain.owner.results import check_nothing_removed, hash_versions, list_versions
 from edgetrain.runtime.own_data import OwnData
 from edgetrain.runtime.programs import Program
@@ -33,7 +33,7 @@ USUAL: Final = (".npz", ".csv")
 
 def as_in_a_policy(name: str, value: str) -> str:
     """Return an option for the owner of a device that has no policy's file."""
-    return f"{as_setting(name, value)} (in a --policy)"
+    return f"{format_as_setting(name, value)} (in a --policy)"
 
 
 def _has_class_folders(folder: Folder, spec: TaskSpec) -> bool:
@@ -62,7 +62,7 @@ class DataFolder:
             DataFileInvalid: there is none, or one is invalid.
         """
         self._path, self._say, self._settings = folder, say, settings or SiteData()
-        self._words = as_in_a_policy if settings is None else as_setting
+        self._words = as_in_a_policy if settings is None else format_as_setting
         self._told, self._decoded = set[str](), Decoded()
         self._read: tuple[TaskSpec, ClientExamples] | None = None
         self._may_be_own, self._is_own, self._cores = may_be_own, False, cores
@@ -155,7 +155,7 @@ class DataFolder:
         return read
 
     def _open(self, spec: TaskSpec | None) -> None:
-        folder = folder_of(self._path, self._settings, OWNER)
+        folder = open_owner_folder(self._path, self._settings, OWNER)
         # Whether examples are held out depends on the run.
         folder.options = replace(
             folder.options, hold_out=HoldOut(0), has_share=False, validates=False, decoded=self._decoded
@@ -169,7 +169,7 @@ class DataFolder:
 
     def _keep(self, folder: Folder, spec: TaskSpec) -> ClientExamples:
         self._check_room(folder, spec)
-        read = examples_in(folder, spec, self._settings, self._words)
+        read = read_opened_examples(folder, spec, self._settings, self._words)
         self._decoded.forget_unused()
         if len(read.test_x) and self._settings.test_share not in (0, SiteData().test_share):
             with for_the_owner(self._words):

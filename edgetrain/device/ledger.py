@@ -29,10 +29,10 @@ from edgetrain.device.disk import Disk, replace_file
 from edgetrain.device.terms import Terms
 from edgetrain.errors import DataInvalid, DeviceLedgerUnusable
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
-from edgetrain.federated.privacy.gaussian import epsilon_at
+from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.owner.audit import AuditLog
 from edgetrain.owner.ledger import Ledger
-from edgetrain.owner.trusted_noise import cost_of, keeper_run_of
+from edgetrain.owner.trusted_noise import compute_update_cost, hash_keeper_run
 from edgetrain.stores.folder import DurableFolder
 from edgetrain.support.locks import locked
 
@@ -85,7 +85,7 @@ class DeviceLedger(Ledger):
 
     def spent(self) -> Spent:
         """Return the totals, with what the log lacks so far."""
-        return self._opened(self._place(), self.log.spent())
+        return self._add_earlier_spending(self._place(), self.log.spent())
 
     def adopt_log(self) -> None:
         """Count the log's steps of DP-SGD as this device's at once, also if it gets no work. Earlier versions charged them only there."""
@@ -109,7 +109,7 @@ class DeviceLedger(Ledger):
         """Record in this log what it lacks of the device's totals, and make it the device's last one."""
         if self.spent() != self.log.spent():
             record = AuditRecord(event="opened", policy=policy_sha256, reason="with what this device has spent before")
-            self.log.append(record, partial(self._opened, self._place()))
+            self.log.append(record, partial(self._add_earlier_spending, self._place()))
         self._save_place()
 
     def _save_place(self) -> None:
@@ -125,7 +125,7 @@ class DeviceLedger(Ledger):
         if policy.max_epsilon is not None:
             updates = len(self._earlier) + spent.parts[self._name][1]
             amounts.append(
-                f"epsilon {epsilon_at(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta {policy.delta:g}, "
+                f"epsilon {compute_gaussian_epsilon(spent.cost, policy.delta):.3g} of {policy.max_epsilon:g} at delta {policy.delta:g}, "
                 f"in {updates} update{'' if updates == 1 else 's'}"
             )
         if policy.max_example_epsilon is not None:
@@ -137,23 +137,23 @@ class DeviceLedger(Ledger):
         """Return whether only the earlier updates leave no room in `max_epsilon` for one with these terms."""
         if self._terms.policy.max_epsilon is None:
             return False
-        cost, policy = cost_of(terms, self._terms.rules.mask_keeper, spec.parameters), self._terms.policy
-        alone, total = (epsilon_at(cost + before, policy.delta) for before in (0, self.spent().cost))
+        cost, policy = compute_update_cost(terms, self._terms.rules.mask_keeper, spec.parameters), self._terms.policy
+        alone, total = (compute_gaussian_epsilon(cost + before, policy.delta) for before in (0, self.spent().cost))
         return alone <= (policy.max_epsilon or 0) < total
 
-    def _charged(
+    def _charge(
         self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
     ) -> Spent:
-        charged = super()._charged(policy, order, spec, output, spent)
+        charged = super()._charge(policy, order, spec, output, spent)
         cost, updates = spent.parts[self._name]
         part = cost + (charged.cost - spent.cost), updates + (charged.cost > spent.cost)
         return charged.model_copy(update={"parts": {**spent.parts, self._name: part}}).assigning_steps(self._name)
 
-    def _opened(self, place: _Place | None, spent: Spent) -> Spent:
+    def _add_earlier_spending(self, place: _Place | None, spent: Spent) -> Spent:
         """Return this log's totals with the updates that are only in `privacy.json` or in the device's last log."""
         if earlier := self._earlier:
             sums = [one.keeper_sum.rsplit("/", 2) for one in earlier if one.keeper_sum]
-            rounds = [(keeper_run_of(nonce, run), int(number)) for nonce, run, number in sums]
+            rounds = [(hash_keeper_run(nonce, run), int(number)) for nonce, run, number in sums]
             spent = spent.including(earlier[0].update_sha256[:16], self._only_earlier, rounds)
         if place is None:
             return spent.including(self._name, (0.0, 0), ()).assigning_steps(self._name)

@@ -47,7 +47,14 @@ from edgetrain.errors import (
 from edgetrain.federated import weights
 from edgetrain.federated.protocol.features import declining
 from edgetrain.owner import layout, rules
-from edgetrain.owner.handing_over import about_of, find_output, model_order, order_of, program_of, write_output
+from edgetrain.owner.handing_over import (
+    describe_work,
+    find_output,
+    hash_program,
+    make_model_order,
+    make_order,
+    write_output,
+)
 from edgetrain.owner.ledger import Ledger
 from edgetrain.owner.results import bind_to_data, bind_to_policy
 from edgetrain.owner.turn import Turns
@@ -166,7 +173,7 @@ class Trainer:
     def _take_part(self, ticket: Ticket) -> Contribution:
         done = Contribution(ticket.run_id, ticket.round, is_evaluation=ticket.is_evaluation)
         terms = self._terms_of(ticket)
-        about = about_of(secrets.token_hex(16), terms, ticket, None)
+        about = describe_work(secrets.token_hex(16), terms, ticket, None)
         try:
             self._check(ticket, terms)
             with (
@@ -216,14 +223,14 @@ class Trainer:
             rules.check_work(self.terms.policy, terms, ticket, None, ())
         else:
             control = set(DurableFolder(self.terms.home).keys(layout.CONTROL))
-            rules.check_work(self.terms.policy, terms, ticket, program_of(ticket), control)
+            rules.check_work(self.terms.policy, terms, ticket, hash_program(ticket), control)
         rules.check_strategy_file(ticket, None if ticket.strategy is None else ticket.strategy.sha256)
 
     def _work(
         self, ticket: Ticket, terms: SiteTerms, about: AuditedWork, beats: Heartbeats, done: Contribution
     ) -> None:
         """Make the ticket's result unless it is stored, charge it, and send it."""
-        began, model = self._clock(), model_order(ticket, _by_hash)
+        began, model = self._clock(), make_model_order(ticket, _by_hash)
         until, allowed = began + ticket.seconds, self.terms.rules_for(is_masked=terms.masks is not None)
         # The files' URLs expire after this time; a later request with the same ticket returns new ones.
         spec, base = self._retry_until(
@@ -241,7 +248,7 @@ class Trainer:
         if ticket.is_evaluation and not can_measure:
             raise TicketDeclined("this device has no test set whose metrics it shares")
         terms = terms.model_copy(update={"wants_metrics": terms.wants_metrics and can_measure})
-        order = order_of(ticket.ticket, ticket.client, terms, model, until)
+        order = make_order(ticket.ticket, ticket.client, terms, model, until)
         order = bind_to_data(bind_to_policy(order, self.terms.policy), self._data.sha256)
 
         def take_turn() -> tuple[SiteOutput, bytes]:

@@ -9,7 +9,7 @@ from typing import Final
 
 from edgetrain.contracts import ClientKind, DataIndex, RowResult, RunRecord
 from edgetrain.contracts.metrics import main_metric
-from edgetrain.federated.privacy.conditions import conditions_of_run
+from edgetrain.federated.privacy.conditions import list_run_conditions
 from edgetrain.federated.privacy.origins import has_public_test
 from edgetrain.history.facts import Participation, RoundFacts, RunFacts
 from edgetrain.history.rounds import RoundSummary
@@ -81,7 +81,7 @@ def redact_run(facts: RunFacts) -> RunFacts:
         open_round=None,
         participation={client: Participation(drawn=taken.drawn) for client, taken in facts.participation.items()},
         head_sha256=None,
-        conditions=conditions_of_run(facts.record, model, facts.data),
+        conditions=list_run_conditions(facts.record, model, facts.data),
     )
 
 
@@ -109,7 +109,7 @@ def _without_checksums(facts: RunFacts) -> RunFacts:
         record=redact_record(facts.record),
         data=facts.data.model_copy(update={"dataset_id": LEFT_OUT, "source": source, "examples_per_label": ()}),
         head_sha256=None,
-        conditions=conditions_of_run(facts.record, None, None),
+        conditions=list_run_conditions(facts.record, None, None),
     )
 
 

@@ -65,10 +65,10 @@ class AuditLog:
         later: AuditRecord | None = None
         for record, digest in self._read():
             if later is not None and (later.previous, later.number) != (digest, record.number + 1):
-                raise _broken(later)
+                raise _make_chain_error(later)
             yield (later := record)
         if later is not None and later.previous is not None:
-            raise _broken(later)
+            raise _make_chain_error(later)
 
     def _read(self) -> Iterator[tuple[AuditRecord, str]]:
         for key in self._store.keys(layout.AUDIT):
@@ -82,7 +82,7 @@ class AuditLog:
         return datetime.fromtimestamp(self._clock(), UTC).isoformat(timespec="seconds")
 
 
-def _broken(later: AuditRecord) -> DataInvalid:
+def _make_chain_error(later: AuditRecord) -> DataInvalid:
     return DataInvalid(
         f"record {later.number - 1} of the audit log was changed or deleted: restore {layout.record(later.number - 1)}"
     )

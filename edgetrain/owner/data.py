@@ -31,7 +31,7 @@ SETTINGS: Final[Mapping[FormatName, set[str]]] = {
     "yolo": {"encoding"},
 }
 #: Options whose settings have another name, or need a value.
-SETTING_OF: Final[Mapping[str, str]] = {
+SETTING_BY_OPTION: Final[Mapping[str, str]] = {
     "header": "header = true",
     "no_header": "header = false",
     "test_last": "test_last = true",
@@ -39,19 +39,19 @@ SETTING_OF: Final[Mapping[str, str]] = {
 }
 
 
-def as_setting(name: str, value: str) -> str:
+def format_as_setting(name: str, value: str) -> str:
     """Return an option as a site's policy has it: `totals = "skip"`."""
-    if name in SETTING_OF or name not in SiteData.model_fields:
-        return SETTING_OF.get(name) or as_flag(name, value)
+    if name in SETTING_BY_OPTION or name not in SiteData.model_fields:
+        return SETTING_BY_OPTION.get(name) or as_flag(name, value)
     return f'{name} = "{value}"' if value else name
 
 
-def hold_out_of(options: SiteData) -> HoldOut:
+def make_hold_out(options: SiteData) -> HoldOut:
     """Return the owner's choice of test examples."""
     return (HoldOut if options.test_by == "position" else StableHoldOut)(options.test_share, last=options.test_last)
 
 
-def folder_of(path: Path, options: SiteData, client: str) -> Folder:
+def open_owner_folder(path: Path, options: SiteData, client: str) -> Folder:
     """Open a folder as the data of one client.
 
     Raises:
@@ -72,7 +72,7 @@ def folder_of(path: Path, options: SiteData, client: str) -> Folder:
         FolderOptions(
             format=options.format,
             owner=client,
-            hold_out=hold_out_of(options),
+            hold_out=make_hold_out(options),
             has_share=options.test_share != SiteData().test_share,
             tables=TableOptions(
                 reading,
@@ -85,16 +85,16 @@ def folder_of(path: Path, options: SiteData, client: str) -> Folder:
 
 
 def read_examples(folder: Path, spec: TaskSpec, client: str, options: SiteData) -> ClientExamples:
-    """Read all files below a folder as the examples of a site, and hold out its test set. Raises as `examples_in` does."""
-    with for_the_owner(as_setting):
-        opened = folder_of(folder, options, client)
+    """Read all files below a folder as the examples of a site, and hold out its test set. Raises as `read_opened_examples` does."""
+    with for_the_owner(format_as_setting):
+        opened = open_owner_folder(folder, options, client)
         if opened.format(described_task(spec)) == "csv":
             _check_parquet(opened)
-    return examples_in(opened, spec, options, as_setting)
+    return read_opened_examples(opened, spec, options, format_as_setting)
 
 
 def read_by_trainer(
-    folder: Path, program: Program, client: str, options: SiteData, words: Words = as_setting
+    folder: Path, program: Program, client: str, options: SiteData, words: Words = format_as_setting
 ) -> ClientExamples:
     """Read a folder with the trainer's own `read`. The caller has checked that its code is allowed.
 
@@ -106,19 +106,21 @@ def read_by_trainer(
         raise DataInvalid(f"task {program.spec.task} has no trainer: expected one with `read`")
     check_own_settings(options)
     with for_the_owner(words):
-        return read_own(program, folder, Reader(client), hold_out_of(options), has_share=bool(_given(options)))
+        return read_own(
+            program, folder, Reader(client), make_hold_out(options), has_share=bool(_list_given_settings(options))
+        )
 
 
 def check_own_settings(options: SiteData) -> None:
     """Raise `DataFileInvalid` for a setting that has no effect on a trainer's own `read`."""
-    if unused := [name for name in _given(options) if name not in WITH_READ]:
+    if unused := [name for name in _list_given_settings(options) if name not in WITH_READ]:
         raise DataFileInvalid(
             f"{unused[0]} is set, but the task's trainer reads the files itself, so it has no effect: remove it, and leave in the folder "
             "only what the code may see"
         )
 
 
-def examples_in(folder: Folder, spec: TaskSpec, options: SiteData, words: Words) -> ClientExamples:
+def read_opened_examples(folder: Folder, spec: TaskSpec, options: SiteData, words: Words) -> ClientExamples:
     """Read a folder that was opened with these settings.
 
     Raises:
@@ -129,12 +131,12 @@ def examples_in(folder: Folder, spec: TaskSpec, options: SiteData, words: Words)
     return read_client(folder, spec, words)
 
 
-def _given(options: SiteData) -> list[str]:
+def _list_given_settings(options: SiteData) -> list[str]:
     return [name for name, value in options if value != SiteData.model_fields[name].default]
 
 
 def _check_settings(chosen: FormatName, options: SiteData) -> None:
-    for name in _given(options):
+    for name in _list_given_settings(options):
         if name not in {*ALWAYS, *SETTINGS[chosen]}:
             raise DataFileInvalid(f"{name} is set, but data in the format {chosen} have no such setting: remove it")
 
@@ -151,12 +153,12 @@ def _check_parquet(folder: Folder) -> None:
                     )
 
 
-def tables_of(path: Path, options: SiteData, client: str) -> Tables:
+def open_tables(path: Path, options: SiteData, client: str) -> Tables:
     """Return the tables below a folder.
 
     Raises:
         DataFileInvalid: the folder has no table, or it has a Parquet file and pyarrow is missing.
     """
-    folder = folder_of(path, options, client)
+    folder = open_owner_folder(path, options, client)
     _check_parquet(folder)
     return folder.tables

@@ -22,7 +22,7 @@ from edgetrain.stores.base import ObjectStore
 SECRET_BYTES: Final = 32
 
 
-class Drawn(NamedTuple):
+class TrainingSample(NamedTuple):
     """The examples of a round. `persons` says whose they are, if several may be of one person."""
 
     x: Inputs
@@ -32,7 +32,7 @@ class Drawn(NamedTuple):
 
 
 class SecretOrder:
-    """Random numbers that only an owner knows. Their secret is created on first use, where the part that speaks cannot read it."""
+    """Random numbers that only an owner knows. Their secret is created on first use, where the courier cannot read it."""
 
     def __init__(self, store: ObjectStore) -> None:
         self._store, self._secret = store, b""
@@ -53,38 +53,38 @@ class SecretOrder:
         return np.random.default_rng(int.from_bytes(hmac.digest(self._secret, work.encode(), "sha256")))
 
 
-def least_batch(rules: TaskPolicy, spec: TaskSpec) -> int:
+def get_min_batch_size(rules: TaskPolicy, spec: TaskSpec) -> int:
     """Return the fewest examples of a batch: `min_group`, unless the task that the owner has approved has smaller batches."""
     return min(rules.min_group, spec.client.batch_size)
 
 
-def one_of_each(persons: Array) -> Rows:
+def draw_row_per_person(persons: Array) -> Rows:
     """Return one secretly drawn row of each person. No person's draw depends on another person's rows."""
     rows = secret_draws().permutation(len(persons))
     return np.sort(rows[np.unique(persons[rows], return_index=True)[1]])
 
 
-def drawn_for(
+def draw_training_sample(
     terms: RoundTerms,
     examples: ClientExamples,
     rules: TaskPolicy,
     spec: TaskSpec,
     own_draws: Callable[[], np.random.Generator],
-) -> Drawn:
+) -> TrainingSample:
     """Return what a round trains on. `own_draws` is called only if the order is secret."""
     if terms.settings.example_privacy is not None:
-        return _for_noise(terms, examples, rules.declared_examples)
+        return _draw_for_dp_sgd(terms, examples, rules.declared_examples)
     count = len(examples.x)
     if rules.order == "seed":
         rows = sample_for(terms, count)
-        return _taken(examples, rows, OwnChoices(min(count, terms.max_examples)))
-    draws, least = own_draws(), least_batch(rules, spec)
+        return _take_rows(examples, rows, OwnChoices(min(count, terms.max_examples)))
+    draws, least = own_draws(), get_min_batch_size(rules, spec)
     # A sample that lacks only a few rows would differ from all rows by just these.
     size = count if count <= terms.max_examples else max(1, min(terms.max_examples, count - least))
     # A task's own trainer may ignore the batches, and take the rows as they come. One with `read` gets its object as it is.
     is_shuffled = spec.trainer is not None and not spec.reads_own_data
     rows = draws.permutation(count)[:size] if size < count or is_shuffled else None
-    return _taken(examples, rows, OwnChoices(size, draws, partial(EvenBatches.of, least=least)))
+    return _take_rows(examples, rows, OwnChoices(size, draws, partial(EvenBatches.of, least=least)))
 
 
 def check_sample(x: Inputs, count: int) -> None:
@@ -97,27 +97,29 @@ def check_sample(x: Inputs, count: int) -> None:
         )
 
 
-def _for_noise(terms: RoundTerms, examples: ClientExamples, declared: int | None) -> Drawn:
+def _draw_for_dp_sgd(terms: RoundTerms, examples: ClientExamples, declared: int | None) -> TrainingSample:
     """Return one row of each person, so that the epsilon of an example is that of a person.
 
-    Above `max_examples` each is drawn less often. In a sample of a fixed size, one more person would push out another.
+    Above `max_examples`, the sampling rate is lowered. In a sample of a fixed size, one more person would push out another.
     With a `declared` number of examples, nothing but the noisy sums depends on the true one.
     """
-    rows = None if examples.persons is None else one_of_each(examples.persons)
+    rows = None if examples.persons is None else draw_row_per_person(examples.persons)
     count = declared or len(examples.x if rows is None else rows)
     counted = min(count, terms.max_examples)
-    return _taken(examples, rows, OwnChoices(counted, changed=partial(_thinned, count=count, share=counted / count)))
+    return _take_rows(
+        examples, rows, OwnChoices(counted, changed=partial(_lower_sampling_rate, count=count, share=counted / count))
+    )
 
 
-def _thinned(settings: ClientSettings, count: int, share: float) -> ClientSettings:
+def _lower_sampling_rate(settings: ClientSettings, count: int, share: float) -> ClientSettings:
     """Return the settings of DP-SGD for `count` examples, at this share of its sampling rate."""
     privacy = settings.example_privacy
     lower = privacy and privacy.model_copy(update={"sampling_rate": privacy.sampling_rate * share})
     return DeclaredSize.model_construct(**(dict(settings) | {"example_privacy": lower, "examples": count}))
 
 
-def _taken(examples: ClientExamples, rows: Rows | None, choices: OwnChoices) -> Drawn:
+def _take_rows(examples: ClientExamples, rows: Rows | None, choices: OwnChoices) -> TrainingSample:
     if rows is None:  # the same arrays, whose frozen features the program has kept
-        return Drawn(examples.x, examples.y, examples.persons, choices)
+        return TrainingSample(examples.x, examples.y, examples.persons, choices)
     y = {name: values[rows] for name, values in examples.y.items()}
-    return Drawn(examples.x[rows], y, rows_of(examples.persons, rows), choices)
+    return TrainingSample(examples.x[rows], y, rows_of(examples.persons, rows), choices)

@@ -27,12 +27,14 @@ from edgetrain.stores.base import ObjectStore, Record, parse_record
 from edgetrain.support.pieces import Pieces
 
 
-def program_of(work: Ticket | ModelOrder) -> str:
+def hash_program(work: Ticket | ModelOrder) -> str:
     """Return the hash by which a policy approves the work's program."""
     return program_hash(work.program.sha256, work.spec.sha256)
 
 
-def model_order(ticket: Ticket, copy: Callable[[TaskFile], StoredFile], first: TaskFile | None = None) -> ModelOrder:
+def make_model_order(
+    ticket: Ticket, copy: Callable[[TaskFile], StoredFile], first: TaskFile | None = None
+) -> ModelOrder:
     """Return a ticket's work without its URLs. `copy` returns the client's own copy of a file."""
     return ModelOrder(
         terms=RoundTerms(**ticket.terms()),
@@ -45,16 +47,18 @@ def model_order(ticket: Ticket, copy: Callable[[TaskFile], StoredFile], first: T
     )
 
 
-def order_of(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | None, deadline: float) -> SiteOrder:
+def make_order(ticket: str, client: str, terms: SiteTerms, model: ModelOrder | None, deadline: float) -> SiteOrder:
     """Return an order, whose result has the same name whenever the work is the same."""
-    parts = [ticket, terms.model_dump_json(), "" if model is None else program_of(model)]
+    parts = [ticket, terms.model_dump_json(), "" if model is None else hash_program(model)]
     parts += [] if model is None else [model.terms.model_dump_json(), model.weights_sha256]
     parts += [] if model is None or model.last_update is None else [model.last_update.sha256]
     name = hashlib.sha256("\n".join(parts).encode()).hexdigest()
     return SiteOrder(ticket=ticket, result=name, site=client, terms=terms, model=model, deadline=deadline)
 
 
-def about_of(attempt: str, terms: SiteTerms, work: Ticket | ModelOrder | None, spec: StoredFile | None) -> AuditedWork:
+def describe_work(
+    attempt: str, terms: SiteTerms, work: Ticket | ModelOrder | None, spec: StoredFile | None
+) -> AuditedWork:
     """Describe work for the audit log. `spec` is the log's copy of its `task.json`."""
     return AuditedWork(
         attempt=attempt,
@@ -62,7 +66,7 @@ def about_of(attempt: str, terms: SiteTerms, work: Ticket | ModelOrder | None, s
         task=terms.task,
         run_id=terms.run_id,
         round=terms.round,
-        program=None if work is None else program_of(work),
+        program=None if work is None else hash_program(work),
         spec=spec,
         terms=terms,
         training=RoundTerms(**work.terms()) if isinstance(work, Ticket) else work and work.terms,
@@ -84,30 +88,30 @@ def parse_spec(text: bytes) -> TaskSpec:
         ) from error
 
 
-def sent_update(body: bytes, examples: int) -> SentUpdate:
+def describe_update(body: bytes, examples: int) -> SentUpdate:
     """Describe an update, without its loss."""
     return SentUpdate(sha256=hashlib.sha256(body).hexdigest(), size=len(body), examples=examples)
 
 
-def head_of(record: Contract) -> bytes:
+def encode_header(record: Contract) -> bytes:
     """Return the line that is stored before a record's tensors."""
     return record.model_dump_json().encode() + b"\n"
 
 
 def read_order(store: ObjectStore, attempt: str) -> tuple[SiteOrder, bytes]:
     """Return an order with the weights of its model."""
-    return _read(store, layout.order(attempt), SiteOrder)
+    return _read_whole(store, layout.order(attempt), SiteOrder)
 
 
 def write_output(store: ObjectStore, name: str, output: SiteOutput, update: bytes = b"") -> bool:
     """Store an output unless there is one with this name, and return whether it was stored."""
-    return store.put_once(layout.output(name), Pieces([head_of(output), update])).created
+    return store.put_once(layout.output(name), Pieces([encode_header(output), update])).created
 
 
 def find_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes] | None:
     """Return an output with its update, or None."""
     try:
-        return _read(store, layout.output(name), SiteOutput)
+        return _read_whole(store, layout.output(name), SiteOutput)
     except ObjectNotFound:
         return None
 
@@ -128,18 +132,18 @@ def open_result(
 
 def open_order(store: ObjectStore, attempt: str) -> SiteOrder:
     """Return an order without reading large weights."""
-    return _open(store, layout.order(attempt), SiteOrder)[0]
+    return _read_or_open(store, layout.order(attempt), SiteOrder)[0]
 
 
 def open_output(store: ObjectStore, name: str) -> tuple[SiteOutput, bytes | ByteSource] | None:
     """Return an output, or None. A large update is not read, but opened."""
     try:
-        return _open(store, layout.output(name), SiteOutput)
+        return _read_or_open(store, layout.output(name), SiteOutput)
     except ObjectNotFound:
         return None
 
 
-class _Rest:
+class _ObjectTail:
     """An object from byte `start` on. It is looked up when it is first read."""
 
     def __init__(self, store: ObjectStore, key: str, start: int) -> None:
@@ -160,16 +164,17 @@ class _Rest:
         self._source.read_into(self._start + offset, buffer)
 
 
-def _open(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes | ByteSource]:
+def _read_or_open(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes | ByteSource]:
+    """Return a stored record with its tensors: small ones as bytes, and large ones as a source that is read later."""
     beginning = bytearray()
     for piece in store.pieces(key):
         beginning += piece
         if len(beginning) > limits.TRANSFER_PART_BYTES and (start := beginning.find(b"\n") + 1):
-            return parse_record(bytes(beginning[:start]), key, kind), _Rest(store, key, start)
+            return parse_record(bytes(beginning[:start]), key, kind), _ObjectTail(store, key, start)
     line, _, tensors = bytes(beginning).partition(b"\n")
     return parse_record(line, key, kind), tensors
 
 
-def _read(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes]:
+def _read_whole(store: ObjectStore, key: str, kind: type[Record]) -> tuple[Record, bytes]:
     line, _, tensors = store.get(key).partition(b"\n")
     return parse_record(line, key, kind), tensors

@@ -39,7 +39,7 @@ class Ledger:
         spent = self.spent()
         if order.result[:DIGITS] in spent.recent and outbox.find(layout.output(order.result)) is not None:
             return True
-        self._charged(policy, order, spec, None, spent)
+        self._charge(policy, order, spec, None, spent)
         return False
 
     def release(
@@ -52,12 +52,12 @@ class Ledger:
         """
         self.check_allowed(policy, about)
         record = AuditRecord(event="sent", policy=policy.sha256, about=about, output=output)
-        self._append(record, partial(self._charged, policy, order, spec, output))
+        self._append(record, partial(self._charge, policy, order, spec, output))
 
     def check_allowed(self, policy: SitePolicy, about: AuditedWork) -> None:
         """Raise `WorkRefused` if the owner has paused the work, or has withdrawn its program."""
         control = set(self._store.keys(layout.CONTROL))
-        allowed = rules.task_policy(policy, about.task, control)
+        allowed = rules.require_task_policy(policy, about.task, control)
         if self.checks_programs and about.program is not None:
             rules.check_program(allowed, about.task, about.program, control)
 
@@ -80,29 +80,29 @@ class Ledger:
         """
         attempt, task = (record.about.attempt if record.about else "")[:DIGITS], order.terms.task
 
-        def only_counted(spent: Spent) -> Spent:
+        def count_only(spent: Spent) -> Spent:
             return (
                 spent
                 if attempt in spent.recent
-                else _remembering(rules.counted(spent, self.log.today(), task), attempt)
+                else _remember_result(rules.count_work(spent, self.log.today(), task), attempt)
             )
 
-        def in_full(spent: Spent) -> Spent:
+        def charge_in_full(spent: Spent) -> Spent:
             if attempt in spent.recent:
                 return spent
-            rules.task_policy(policy, task, ())
+            rules.require_task_policy(policy, task, ())
             if result is not None:
-                return _remembering(self._charged(policy, order, spec, result, spent), attempt)
-            charged = self._charged(policy, order.model_copy(update={"result": attempt}), spec, None, spent)
+                return _remember_result(self._charge(policy, order, spec, result, spent), attempt)
+            charged = self._charge(policy, order.model_copy(update={"result": attempt}), spec, None, spent)
             return charged.model_copy(update={"sums": spent.sums})  # no sum has an update of it
 
         if has_begun:
             try:
-                return self._append(record.model_copy(update={"charged": "budget"}), in_full).output
+                return self._append(record.model_copy(update={"charged": "budget"}), charge_in_full).output
             except WorkRefused as refusal:
                 output = record.output and SiteOutput(result=SiteResult(refusal=refusal.code))
                 record = record.model_copy(update={"output": output, "reason": str(refusal)})
-        return self._append(record.model_copy(update={"charged": "work"}), only_counted).output
+        return self._append(record.model_copy(update={"charged": "work"}), count_only).output
 
     def has_charged(self, name: str) -> bool:
         """Return whether one of the latest records has charged the attempt or the result with this name."""
@@ -117,7 +117,7 @@ class Ledger:
     def _append(self, record: AuditRecord, charge: Callable[[Spent], Spent]) -> AuditRecord:
         return self.log.append(record, charge)
 
-    def _charged(
+    def _charge(
         self, policy: SitePolicy, order: SiteOrder, spec: TaskSpec | None, output: SiteOutput | None, spent: Spent
     ) -> Spent:
         """Return the totals after an order's output. The same bytes are charged once."""
@@ -126,11 +126,11 @@ class Ledger:
         if spent.recent.get(name) == digest:
             return spent
         update = None if model is None or spec is None else (model.terms, spec)
-        charged = rules.charge(policy, spent, self.log.today(), order.terms.task, update)
+        charged = rules.charge_work(policy, spent, self.log.today(), order.terms.task, update)
         if spec is not None:
             charged = rules.charge_metrics(policy, charged, order.terms, spec)
-        return _remembering(charged, name, digest)
+        return _remember_result(charged, name, digest)
 
 
-def _remembering(spent: Spent, name: str, digest: str = "") -> Spent:
+def _remember_result(spent: Spent, name: str, digest: str = "") -> Spent:
     return spent.model_copy(update={"recent": dict([*spent.recent.items(), (name, digest)][-RECENT:])})

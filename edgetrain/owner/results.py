@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from edgetrain.contracts import SiteOrder, SitePolicy
 from edgetrain.errors import WorkRefused
-from edgetrain.owner.rules import noise_of_metrics
+from edgetrain.owner.rules import choose_metrics_noise
 from edgetrain.text.folders import files_below
 
 #: A task's settings that say only whether work is allowed, and not what its result has.
@@ -27,7 +27,7 @@ Versions = Mapping[Path, FileVersion]
 def bind_to_policy(order: SiteOrder, policy: SitePolicy) -> SiteOrder:
     """Return the order with a name for its result that changes with each rule about the result's content."""
     rules = policy.tasks[order.terms.task].model_dump_json(exclude=CHECKED_FOR_EACH_TICKET, exclude_defaults=True)
-    return _rename_result(order, rules, repr(noise_of_metrics(policy, order.terms)))
+    return _rename_result(order, rules, repr(choose_metrics_noise(policy, order.terms)))
 
 
 def bind_to_data(order: SiteOrder, data_sha256: str) -> SiteOrder:

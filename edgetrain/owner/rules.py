@@ -23,13 +23,13 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.errors import WorkRefused
-from edgetrain.federated.privacy.example_settings import uncovered
+from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
-from edgetrain.federated.privacy.gaussian import epsilon_at
-from edgetrain.federated.privacy.site_budgets import measurement, metrics_noise
+from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
+from edgetrain.federated.privacy.site_budgets import get_metrics_noise, list_measurement_steps
 from edgetrain.owner import layout
 from edgetrain.owner.peer_rules import check_peers
-from edgetrain.owner.trusted_noise import check_trusted, cost_of, keeper_run_of
+from edgetrain.owner.trusted_noise import check_trusted, compute_update_cost, hash_keeper_run
 from edgetrain.runtime.steps import examples_trained, steps_of
 
 
@@ -37,7 +37,7 @@ def check_work(
     policy: SitePolicy, terms: SiteTerms, training: RoundTerms | None, program: str | None, control: Collection[str]
 ) -> TaskPolicy:
     """Apply all rules that do not depend on the ledger, and return the task's policy. `program` is its hash, for work with a model."""
-    rules = task_policy(policy, terms.task, control)
+    rules = require_task_policy(policy, terms.task, control)
     if (terms.work in ("train", "evaluate")) != (training is not None) or (terms.work == "tally") != (
         terms.question is not None
     ):
@@ -53,8 +53,8 @@ def check_work(
     return rules
 
 
-def task_policy(policy: SitePolicy, task: str, control: Collection[str]) -> TaskPolicy:
-    """Return a task's policy, unless the site is paused. `control` are the keys of the owner's changes."""
+def require_task_policy(policy: SitePolicy, task: str, control: Collection[str]) -> TaskPolicy:
+    """Return a task's policy, unless it is paused. `control` lists the objects below `layout.CONTROL`: a pause, and approvals."""
     if layout.PAUSED in control:
         raise WorkRefused("the site is paused: `edgetrain site resume` ends that", code="paused")
     if task not in policy.tasks:
@@ -139,7 +139,7 @@ def check_examples(
 
     With their `persons`, the rows that are trained on count as the fewest people who have so many.
     """
-    steps, privacy = min(steps_of(examples, settings), _remembered_steps(settings)), settings.example_privacy
+    steps, privacy = min(steps_of(examples, settings), _count_visible_steps(settings)), settings.example_privacy
     if privacy is None:
         seen = min(examples, examples_trained(examples, settings.model_copy(update={"steps": steps})))
         if persons is not None:
@@ -156,7 +156,7 @@ def check_examples(
         raise WorkRefused(f"the round takes {steps:,} steps, and min_steps is {rules.min_steps:,}", code="examples")
 
 
-def _remembered_steps(settings: ClientSettings) -> int:
+def _count_visible_steps(settings: ClientSettings) -> int:
     """Return how many of the last steps show in an update.
 
     FedProx's term and weight decay shrink all earlier steps. If they remove them entirely, the update is that of the last batch.
@@ -181,7 +181,9 @@ def _check_masks(rules: TaskPolicy, masks: Masks | PeerMasks | None) -> None:
         )
 
 
-def charge(policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[RoundTerms, TaskSpec] | None) -> Spent:
+def charge_work(
+    policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[RoundTerms, TaskSpec] | None
+) -> Spent:
     """Return the ledger after one more piece of work. `update` has the terms of its update, and its program's description."""
     rules = policy.tasks[task]
     if spent.day == day and spent.today.get(task, 0) >= rules.rounds_per_day:
@@ -189,8 +191,8 @@ def charge(policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[
     steps = Counter(dict(spent.example_steps))
     if update is not None:
         terms, spec = update
-        if (lack := uncovered(spec, terms.settings)) is not None:
-            raise WorkRefused(lack, code="noise")
+        if (obstacle := find_dp_sgd_obstacle(spec, terms.settings)) is not None:
+            raise WorkRefused(obstacle, code="noise")
         if terms.settings.example_privacy is not None:
             steps[terms.settings.example_privacy] += terms.settings.steps or 0
         if policy.max_example_epsilon is not None:
@@ -198,36 +200,40 @@ def charge(policy: SitePolicy, spent: Spent, day: str, task: str, update: tuple[
                 "max_example_epsilon", policy.max_example_epsilon, compute_rdp_epsilon(steps.items(), policy.delta)
             )
         if policy.max_epsilon is not None:
-            spent = _with_noise(
-                spent, terms, cost_of(terms, rules.mask_keeper, spec.parameters), policy.max_epsilon, policy.delta
+            spent = _charge_client_epsilon(
+                spent,
+                terms,
+                compute_update_cost(terms, rules.mask_keeper, spec.parameters),
+                policy.max_epsilon,
+                policy.delta,
             )
-    return counted(spent, day, task).model_copy(update={"example_steps": tuple(steps.items())})
+    return count_work(spent, day, task).model_copy(update={"example_steps": tuple(steps.items())})
 
 
-def counted(spent: Spent, day: str, task: str) -> Spent:
-    """Return the ledger with one more piece of work on this day, whatever the limit is."""
+def count_work(spent: Spent, day: str, task: str) -> Spent:
+    """Return the ledger with one more piece of work for this day and task, without checking `rounds_per_day`."""
     today = Counter(spent.today if spent.day == day else {})
     return spent.model_copy(update={"day": day, "today": dict(today + Counter([task]))})
 
 
-def noise_of_metrics(policy: SitePolicy, terms: SiteTerms) -> float | None:
+def choose_metrics_noise(policy: SitePolicy, terms: SiteTerms) -> float | None:
     """Return the noise with which this work measures a model, or None. Each measurement is charged, so only a run's last model gets one."""
     if terms.work != "evaluate" or not terms.wants_metrics:
         return None
     # In a sum with exact tallies, this site's zeros would leave the other places to the other sites alone.
-    return metrics_noise(policy, terms.task) if terms.masks is None or terms.wants_noisy_tally else None
+    return get_metrics_noise(policy, terms.task) if terms.masks is None or terms.wants_noisy_tally else None
 
 
 def draws_noise(policy: SitePolicy, order: SiteOrder) -> bool:
     """Return whether the work would give another result a second time, and be charged for it."""
     if order.terms.work != "train" or order.model is None:
-        return noise_of_metrics(policy, order.terms) is not None
+        return choose_metrics_noise(policy, order.terms) is not None
     return order.model.terms.settings.example_privacy is not None or order.model.terms.privacy is not None
 
 
 def charge_metrics(policy: SitePolicy, spent: Spent, terms: SiteTerms, spec: TaskSpec) -> Spent:
     """Return the ledger after the work's metrics with noise, if it has any."""
-    measured = measurement(noise_of_metrics(policy, terms), spec)
+    measured = list_measurement_steps(choose_metrics_noise(policy, terms), spec)
     if not measured or policy.max_example_epsilon is None:
         return spent
     steps = Counter(dict(spent.example_steps)) + Counter(dict(measured))
@@ -235,30 +241,30 @@ def charge_metrics(policy: SitePolicy, spent: Spent, terms: SiteTerms, spec: Tas
     return spent.model_copy(update={"example_steps": tuple(steps.items())})
 
 
-def _with_noise(spent: Spent, terms: RoundTerms, cost: float, most: float, delta: float) -> Spent:
-    """Return the ledger after an update with this cost. The noise that a keeper adds to a sum covers only one update of a client."""
-    if (alone := epsilon_at(cost, delta)) > most:
+def _charge_client_epsilon(spent: Spent, terms: RoundTerms, cost: float, limit: float, delta: float) -> Spent:
+    """Return the ledger after an update with this privacy cost. A keeper's noise covers only one update of a client in each round."""
+    if (alone := compute_gaussian_epsilon(cost, delta)) > limit:
         raise WorkRefused(
-            f"one round of this run costs epsilon {alone:.3g}, more than max_epsilon {most:g}: ask the operator for a run with more "
+            f"one round of this run costs epsilon {alone:.3g}, more than max_epsilon {limit:g}: ask the operator for a run with more "
             "noise, or raise the limit",
             code="budget",
         )
     sums = dict(spent.sums)
     if terms.masks is not None and terms.privacy is not None and terms.privacy.noise_multiplier is None:
-        run = keeper_run_of(terms.masks.nonce, terms.run_id)
+        run = hash_keeper_run(terms.masks.nonce, terms.run_id)
         if terms.round <= sums.get(run, 0):
             raise WorkRefused(
                 f"an update for round {sums[run]} has left already, and the keeper's noise covers only one: wait for the next round",
                 code="noise",
             )
         sums[run] = terms.round
-    _check_budget("max_epsilon", most, epsilon_at(spent.cost + cost, delta))
+    _check_budget("max_epsilon", limit, compute_gaussian_epsilon(spent.cost + cost, delta))
     return spent.model_copy(update={"cost": spent.cost + cost, "sums": sums})
 
 
-def _check_budget(name: str, most: float, epsilon: float) -> None:
-    if epsilon > most:
-        raise WorkRefused(f"the round would raise epsilon to {epsilon:.3g}, and {name} is {most:g}", code="budget")
+def _check_budget(name: str, limit: float, epsilon: float) -> None:
+    if epsilon > limit:
+        raise WorkRefused(f"the round would raise epsilon to {epsilon:.3g}, and {name} is {limit:g}", code="budget")
 
 
 def check_sizes(policy: SitePolicy, sizes: Iterable[int]) -> None:

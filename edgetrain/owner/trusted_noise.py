@@ -1,4 +1,11 @@
-"""The noise in a ticket on which a client can rely without trusting the service: its own, or that of a mask keeper that it has pinned."""
+"""Account for the noise on which a client can rely without trusting the service: its own, or that of a mask keeper that it has pinned.
+
+- Neighbouring relation: with the keeper's noise, the client's update is replaced by zeros; with its own, by any other update.
+- Sensitivity: that of `edgetrain.federated.privacy.private_sums`, computed from the ticket's terms, and twice that with its own noise.
+- Sampling: none.
+- Accountant: `edgetrain.federated.privacy.gaussian`, as a filter over all updates in the ledger.
+- Test: `test_updates_are_charged_until_the_budget_is_spent`.
+"""
 
 import hashlib
 from typing import Final
@@ -6,11 +13,11 @@ from typing import Final
 from edgetrain.contracts import MASKS_VERSION, NOISY_BYTES, ClientPrivacy, Masks, RoundTerms
 from edgetrain.errors import WorkRefused
 from edgetrain.federated.privacy.noise import MAX_SIGMA
-from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums.number_format import MOST_FRACTION_BITS
 
 #: In steps of the sum: coarser noise differs from the Gaussian that is accounted, and larger numbers are not rounded exactly.
-LEAST_SIGMA, MOST_STEPS = 16.0, 2.0**50
+MIN_SIGMA, MAX_SENSITIVITY = 16.0, 2.0**50
 REMEDY: Final = (
     'ask the operator for a run with privacy.where "client", or for one with privacy and secure_aggregation whose keeper you name with '
     "mask_keeper"
@@ -25,7 +32,7 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
     """
     privacy = ticket.privacy
     if privacy is None:
-        raise _refusal(f"the run adds no noise, which max_epsilon requires: {REMEDY}")
+        raise _make_refusal(f"the run adds no noise, which max_epsilon requires: {REMEDY}")
     if privacy.noise_multiplier is None:
         _check_keeper(ticket, mask_keeper)
     uncovered = {
@@ -38,7 +45,7 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
         <= MOST_FRACTION_BITS,
     }
     if names := [name for name, applies in uncovered.items() if applies]:
-        raise _refusal(
+        raise _make_refusal(
             f"the ticket has {' and '.join(names)}, which its noise does not cover: tell the operator, because Edgetrain's private runs "
             "have no such tickets"
         )
@@ -48,21 +55,21 @@ def check_trusted(ticket: RoundTerms, mask_keeper: str | None) -> ClientPrivacy:
 def _check_keeper(ticket: RoundTerms, mask_keeper: str | None) -> None:
     masks, form = ticket.masks, ticket.number_format
     if not isinstance(masks, Masks) or form.masked_noise is None:
-        raise _refusal(f"the service adds the run's noise, which this client cannot check: {REMEDY}")
+        raise _make_refusal(f"the service adds the run's noise, which this client cannot check: {REMEDY}")
     if masks.keeper != mask_keeper:
-        raise _refusal(
+        raise _make_refusal(
             "a mask keeper adds the run's noise, and this client has not pinned it: get its public key from the keeper's owner, and "
             "give it with mask_keeper"
         )
     if masks.version != MASKS_VERSION or form.masked_bytes != NOISY_BYTES:
-        raise _refusal(
+        raise _make_refusal(
             f"the run does not bind its seeds to numbers of {NOISY_BYTES} bytes, so the keeper's noise could miss the sum: ask the "
             "operator for a new run with an upgraded mask keeper"
         )
 
 
-def cost_of(ticket: RoundTerms, mask_keeper: str | None, parameters: int) -> float:
-    """Return the cost of an update for this ticket, as `edgetrain.federated.privacy.gaussian` defines it.
+def compute_update_cost(ticket: RoundTerms, mask_keeper: str | None, parameters: int) -> float:
+    """Return the privacy cost of an update for this ticket: (sensitivity / noise deviation)^2.
 
     The client's own noise counts as half its multiplier, as in `planned_share`. The keeper's is that to which the seed is bound.
 
@@ -70,20 +77,20 @@ def cost_of(ticket: RoundTerms, mask_keeper: str | None, parameters: int) -> flo
         WorkRefused: no trusted noise covers the update.
     """
     privacy, form = check_trusted(ticket, mask_keeper), ticket.number_format
-    own, reach = privacy.noise_multiplier, sigma_of(privacy.clip_norm, 1.0, form, parameters)
-    sigma = (form.masked_noise or 0) if own is None else own * reach
-    if not LEAST_SIGMA <= sigma <= MAX_SIGMA or reach > MOST_STEPS:
-        raise _refusal(
+    own, sensitivity = privacy.noise_multiplier, compute_noise_deviation(privacy.clip_norm, 1.0, form, parameters)
+    sigma = (form.masked_noise or 0) if own is None else own * sensitivity
+    if not MIN_SIGMA <= sigma <= MAX_SIGMA or sensitivity > MAX_SENSITIVITY:
+        raise _make_refusal(
             f"the noise does not fit the run's number format of {form.fraction_bits} fraction bits: ask the operator for a run with "
             "another clip norm, or with smaller max_abs_delta and max_examples"
         )
-    return (reach / sigma if own is None else 2 / own) ** 2
+    return (sensitivity / sigma if own is None else 2 / own) ** 2
 
 
-def keeper_run_of(nonce: str, run_id: str) -> str:
+def hash_keeper_run(nonce: str, run_id: str) -> str:
     """Return the name by which a ledger knows a run whose sums get the keeper's noise."""
     return hashlib.sha256(f"{nonce}/{run_id}".encode()).hexdigest()[:16]
 
 
-def _refusal(reason: str) -> WorkRefused:
+def _make_refusal(reason: str) -> WorkRefused:
     return WorkRefused(reason, code="noise")

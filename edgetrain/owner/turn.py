@@ -1,4 +1,4 @@
-"""One turn of a site or a device: measure the model that it gets, and train it. A turn reads data, and has no way to speak."""
+"""One turn of a site or a device: evaluate the model that it gets, and train it. A turn reads data, and sends nothing."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -21,14 +21,14 @@ from edgetrain.contracts import (
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.errors import ModelDiverged, StrategyInvalid, UpdateLate, UpdateRefused, WorkRefused
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
-from edgetrain.federated.masking.tallies import tally_for
-from edgetrain.federated.privacy.site_budgets import noisy_metric
+from edgetrain.federated.masking.tallies import encode_tally
+from edgetrain.federated.privacy.site_budgets import find_noisy_metric
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.strategies.client import ClientState
 from edgetrain.owner import rules
 from edgetrain.owner.client_state import StrategyStateFiles
-from edgetrain.owner.drawing import SecretOrder, check_sample, drawn_for
-from edgetrain.owner.handing_over import parse_spec, sent_update
+from edgetrain.owner.drawing import SecretOrder, check_sample, draw_training_sample
+from edgetrain.owner.handing_over import describe_update, parse_spec
 from edgetrain.runtime.metrics import tallies
 from edgetrain.runtime.metrics.noisy_tallies import noisy_tally_of
 from edgetrain.runtime.own_data import after_round, as_array
@@ -40,7 +40,7 @@ from edgetrain.stores.client_states import ClientStates
 from edgetrain.support.delivery import NO_FILES, Delivery
 
 
-class Done(NamedTuple):
+class TurnResult(NamedTuple):
     """What may leave after a turn, and the strategy's state, which stays."""
 
     output: SiteOutput
@@ -108,7 +108,7 @@ class Turns:
         clock: Callable[[], float],
         note: Callable[[str], None],
         metrics_noise: float | None = None,
-    ) -> Done:
+    ) -> TurnResult:
         """Do an order's work with the global model `base`. With `hides_failures`, a failed or refused training gives zeros with noise.
 
         With `metrics_noise`, the model's right and wrong answers are counted with this noise.
@@ -122,7 +122,7 @@ class Turns:
         if order.terms.wants_metrics and {"metrics", "own_metrics"} & set(allowed.shares):
             personal = own.own_model(program.spec, base, state) if "own_metrics" in allowed.shares else None
             try:
-                result, tested = _measured(
+                result, tested = _measure_exactly(
                     program, base, personal, examples, order, allowed, note, constant_box=self._constant_box
                 )
             except ModelDiverged as error:
@@ -131,11 +131,11 @@ class Turns:
             metrics_noise = 0.0  # the exact tally is replaced by its right and wrong answers
         if metrics_noise is not None:
             result = result.model_copy(
-                update={"tally": _with_noise(program, base, examples, order, metrics_noise, note)}
+                update={"tally": _measure_with_noise(program, base, examples, order, metrics_noise, note)}
             )
         if order.terms.work == "evaluate":
-            return Done(SiteOutput(result=result), b"", state, tested=tested)
-        x, y, persons, choices = drawn_for(
+            return TurnResult(SiteOutput(result=result), b"", state, tested=tested)
+        x, y, persons, choices = draw_training_sample(
             model.terms, examples, allowed, program.spec, lambda: self._order.draws(model)
         )
         assignment = Assignment(
@@ -148,7 +148,7 @@ class Turns:
         try:
             check_sample(x, len(examples.x))
             if program.spec.counts_own_data:
-                choices = replace(choices, accepted=partial(_accepted, allowed, model.terms, note))
+                choices = replace(choices, accepted=partial(_accept_example_count, allowed, model.terms, note))
             else:
                 settings = choices.changed(model.terms.settings)
                 rules.check_examples(allowed, settings, count_for_dp_sgd(settings, len(x)), persons)
@@ -172,14 +172,14 @@ class Turns:
             update = empty_update(program.spec, assignment, state)
             note(f"The update is zeros with noise, because the training failed: {error}")
         own.keep(model.terms.round, update)
-        sent = sent_update(update.body, assignment.reported(update.num_examples))
+        sent = describe_update(update.body, assignment.reported(update.num_examples))
         if "loss" in allowed.shares:
             sent = sent.model_copy(update={"loss": update.loss, "train_metrics": update.train_metrics})
         trained = update.num_examples if program.spec.counts_own_data else choices.examples
-        return Done(SiteOutput(result=result, update=sent), update.body, update.state, trained, tested)
+        return TurnResult(SiteOutput(result=result, update=sent), update.body, update.state, trained, tested)
 
 
-def _accepted(allowed: TaskPolicy, terms: RoundTerms, note: Callable[[str], None], examples: int) -> int:
+def _accept_example_count(allowed: TaskPolicy, terms: RoundTerms, note: Callable[[str], None], examples: int) -> int:
     """Return how many examples an update counts for, after a trainer has counted so many.
 
     Raises:
@@ -194,7 +194,7 @@ def _accepted(allowed: TaskPolicy, terms: RoundTerms, note: Callable[[str], None
     return min(examples, terms.max_examples)
 
 
-def _with_noise(
+def _measure_with_noise(
     program: Program,
     base: Tensors,
     examples: ClientExamples,
@@ -203,19 +203,19 @@ def _with_noise(
     note: Callable[[str], None],
 ) -> Tally | None:
     """Return the tally with noise of one test example of each person. It is sent however few they are, or that would show."""
-    if isinstance(program, SelfTrainingProgram) or noisy_metric(program.spec) is None:
+    if isinstance(program, SelfTrainingProgram) or find_noisy_metric(program.spec) is None:
         note(
             "No metrics are shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
         )
         return None
     rows = slice(None) if examples.test_persons is None else np.unique(examples.test_persons, return_index=True)[1]
     x, labels = as_array(examples.test_x)[rows], examples.test_y[program.spec.y[0].name][rows]
-    return tally_for(
+    return encode_tally(
         noisy_tally_of(program, without_auxiliary(base), x, labels, noise), order.terms, order.site, order.peers
     )
 
 
-def _measured(
+def _measure_exactly(
     program: Program,
     base: Tensors,
     personal: Tensors | None,
@@ -245,7 +245,7 @@ def _measured(
         of_own = tallies.tally_of(program, personal, x, examples.test_y)
         own["personal"] = tallies.metrics_of(program.spec, of_own, only_defined=True)
     result = SiteResult(
-        tally=tally_for(tally, order.terms, order.site, order.peers) if "metrics" in allowed.shares else None,
+        tally=encode_tally(tally, order.terms, order.site, order.peers) if "metrics" in allowed.shares else None,
         own=OwnMetrics.model_validate(own) if "own_metrics" in allowed.shares else None,
     )
     return result, count

@@ -7,7 +7,7 @@ from edgetrain import __version__
 from edgetrain.contracts.assessment import Assessment
 from edgetrain.contracts.metrics import heading_of, noise_words
 from edgetrain.federated.privacy.conditions import AS_DECLARED
-from edgetrain.federated.privacy.example_origins import example_epsilon_after
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.history.facts import RunFacts
 from edgetrain.history.redaction import redact_run
 from edgetrain.reporting import numbers, sections, seen_pictures, verdict, work
@@ -206,7 +206,7 @@ def _figures(facts: RunFacts, dollars: float) -> list[tuple[str, str, str]]:
     refused = facts.refused
     time = ("time", numbers.duration(facts.seconds), f"of {numbers.counted(len(facts.rounds), 'round')}")
     cost = ("cost", numbers.dollars(dollars), "on AWS, by list prices")
-    if facts.rounds and (per_example := example_epsilon_after(facts.record, facts.rounds[-1].number)) is not None:
+    if facts.rounds and (per_example := compute_run_example_epsilon(facts.record, facts.rounds[-1].number)) is not None:
         note = "for each training example" if facts.record.trainer is None else AS_DECLARED
         shown.append(("epsilon per example", f"{per_example:.3g}", note))
     if facts.is_private:

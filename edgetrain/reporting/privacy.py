@@ -1,7 +1,7 @@
 """Build the report's sections about a private run: its privacy loss, and who was drawn."""
 
-from edgetrain.federated.privacy.conditions import example_words, words_of
-from edgetrain.federated.privacy.example_origins import example_epsilon_after
+from edgetrain.federated.privacy.conditions import describe_example_epsilon, describe_privacy_loss
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.history.facts import RunFacts
 from edgetrain.reporting import numbers
 from edgetrain.reporting.charts import Chart, Line, draw
@@ -22,7 +22,8 @@ def privacy(facts: RunFacts) -> Markup | None:
     ]
     text, lines = "The model has no epsilon.", []
     if losses:
-        text = f"After round {last.number} the model has {words_of(losses[-1][1])}. The second applies to readers of this report."
+        loss = describe_privacy_loss(losses[-1][1])
+        text = f"After round {last.number} the model has {loss}. The second applies to readers of this report."
         lines = [
             Line("epsilon", [(number, loss.epsilon) for number, loss in losses]),
             Line("cohort known", [(number, loss.cohort_epsilon) for number, loss in losses]),
@@ -57,8 +58,8 @@ def privacy(facts: RunFacts) -> Markup | None:
 
 def _of_examples(facts: RunFacts, delta: float) -> Markup:
     """Build the section of a run that protects single examples."""
-    epsilons = [(one.number, example_epsilon_after(facts.record, one.number)) for one in facts.rounds]
-    words = example_words(epsilons[-1][1], delta, is_declared=facts.record.trainer is not None)
+    epsilons = [(one.number, compute_run_example_epsilon(facts.record, one.number)) for one in facts.rounds]
+    words = describe_example_epsilon(epsilons[-1][1], delta, is_declared=facts.record.trainer is not None)
     text = f"After round {epsilons[-1][0]} the model has {words}."
     points = [(number, epsilon) for number, epsilon in epsilons if epsilon is not None]
     description = f"Maximum privacy loss per example after each round. {text}"

@@ -32,8 +32,8 @@ from edgetrain.errors import ModelDiverged, ObjectNotFound, TaskInvalid
 from edgetrain.federated import hand_over, sampling, weights
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
 from edgetrain.federated.bounds import kept_by_clients
-from edgetrain.federated.privacy.noisy_means import noisy_means
-from edgetrain.federated.privacy.origins import has_public_test, measured_clients
+from edgetrain.federated.privacy.noisy_means import compute_noisy_means
+from edgetrain.federated.privacy.origins import count_measured_clients, has_public_test
 from edgetrain.federated.strategies.client_sides import client_side_of
 from edgetrain.history.redaction import public_result
 from edgetrain.history.rounds import FinishedRound, RunHistory
@@ -287,7 +287,7 @@ def _with_noise(
         return {}
     name, most = program.spec.metrics[0], run.input.privacy.max_error or 1.0
     tests = {member.client: member for member in index.client_tests}
-    count = measured_clients(run.origins, len(index.clients))
+    count = count_measured_clients(run.origins, len(index.clients))
 
     def measured(client: str) -> float:
         if client not in tests:
@@ -300,7 +300,7 @@ def _with_noise(
             return math.nan
 
     values = [measured(member.client) for member in sampling.select(index.clients, count, run.input.seed, SAMPLE_ROUND)]
-    return {name: most * float(noisy_means(np.reshape(values, (-1, 1, 1)) / most, noise)[0, 0])}
+    return {name: most * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / most, noise)[0, 0])}
 
 
 def _on_clients(

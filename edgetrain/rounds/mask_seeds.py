@@ -19,7 +19,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import MasksDiffer, UpdateRefused, UpdateSeedUnreadable
 from edgetrain.federated.headers import Header, read_header
-from edgetrain.federated.masking.checks import CONTEXT, discord_in, seed_of
+from edgetrain.federated.masking.checks import CONTEXT, find_context_mismatch, read_sealed_seed
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.run_context import mask_keeper
 
@@ -54,7 +54,7 @@ def with_seeds(
 
     def read(receipt: Receipt) -> str | UpdateRefused:
         try:
-            return seed_of(_header_of(stores, receipt), client=receipt.client)
+            return read_sealed_seed(_header_of(stores, receipt), client=receipt.client)
         except UpdateRefused as error:
             return error
 
@@ -79,7 +79,7 @@ def _require_one_context(stores: RoundStores, cohort: Cohort, receipts: Sequence
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
         headers = pool.map(partial(_header_of, stores), receipts)
         contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}
-    if (discord := discord_in(contexts)) is not None:
+    if (discord := find_context_mismatch(contexts)) is not None:
         raise MasksDiffer(
             f"round {cohort.round}: {discord}: ask their owners to compare `edgetrain site peers` and their versions of Edgetrain, and "
             "start a new run"

@@ -17,8 +17,8 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.federated.headers import ByteSource
-from edgetrain.federated.masking.formats import numbers_of
-from edgetrain.federated.masking.summing import Unmasked
+from edgetrain.federated.masking.formats import count_elements
+from edgetrain.federated.masking.summing import UnmaskedSum
 from edgetrain.federated.weights import chunks
 from edgetrain.rounds.mask_seeds import question_of
 from edgetrain.rounds.shared import RoundStores
@@ -49,7 +49,7 @@ def fetch_masks(
     seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
     questions = [
         SumQuestion(**asked, seeds=seeds, first=start, count=stop - start)
-        for start, stop in chunks(numbers_of(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
+        for start, stop in chunks(count_elements(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
     ]
     writer = stores.runs.writer(keys.mask_sum(run.run_id, sealed.round))
     try:
@@ -70,4 +70,4 @@ def without_masks(
     if number_format.masked_bytes is None:
         return partials
     found = None if masks is None else open_verified(store, masks.key, masks.sha256)
-    return [Unmasked(partials, found, number_format.masked_bytes)]
+    return [UnmaskedSum(partials, found, number_format.masked_bytes)]

@@ -11,9 +11,9 @@ from edgetrain import keys
 from edgetrain.contracts import Cohort, RoundPrivacy, RunRecord, SpentPrivacy, TaskSpec
 from edgetrain.errors import DataInvalid
 from edgetrain.federated.headers import ByteSource
-from edgetrain.federated.privacy.clipping import next_clip_norm, noise_of_sum
-from edgetrain.federated.privacy.norm_limits import sigma_of
-from edgetrain.federated.privacy.private_sums import Noise, seed_of
+from edgetrain.federated.privacy.clipping import adapt_clip_norm, compute_sum_noise
+from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
+from edgetrain.federated.privacy.private_sums import Noise, derive_seed
 from edgetrain.stores.base import ObjectStore
 
 #: Opens the store with the secrets of private runs, to which only one role has access.
@@ -54,9 +54,9 @@ def noise_of(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> l
         return []
     sigma = 0.0  # clients have already added their noise
     if cohort.privacy.where == "server":
-        noise = noise_of_sum(run.input.privacy, cohort.privacy, earlier=run.origins is None)
-        sigma = sigma_of(cohort.privacy.clip_norm, noise, cohort.number_format, spec.parameters)
-    return [Noise(seed_of(secret, "sum", cohort.round), sigma, spec.weights, spec.statistics)]
+        noise = compute_sum_noise(run.input.privacy, cohort.privacy, earlier=run.origins is None)
+        sigma = compute_noise_deviation(cohort.privacy.clip_norm, noise, cohort.number_format, spec.parameters)
+    return [Noise(derive_seed(secret, "sum", cohort.round), sigma, spec.weights, spec.statistics)]
 
 
 def weight_of(cohort: Cohort, summed: int) -> int:
@@ -81,6 +81,6 @@ def privacy_spent(run: RunRecord, cohort: Cohort, tiles: Iterable[Counted], secr
         return None
     counts = [(tile.unclipped or 0, len(tile.accepted)) for tile in tiles]
     unclipped, clients = (sum(column) for column in zip(*counts, strict=True)) if counts else (0, 0)
-    seed = seed_of(secret, "count", cohort.round)
-    norm = next_clip_norm(settings, privacy, unclipped, clients, seed, earlier=run.origins is None)
+    seed = derive_seed(secret, "count", cohort.round)
+    norm = adapt_clip_norm(settings, privacy, unclipped, clients, seed, earlier=run.origins is None)
     return SpentPrivacy(epsilon=privacy.epsilon, delta=privacy.delta, next_clip_norm=norm, model=privacy.model)

@@ -13,7 +13,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.detection.baselines import worse_than_constant
 from edgetrain.errors import PromotionFailed, SelfTestFailed, TransientError
-from edgetrain.federated.privacy.audience import audience_of
+from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.judging.comparison import decide_promotion, warn_about
 from edgetrain.prediction.self_test import load_tested
 from edgetrain.prediction.versions import needed_files
@@ -41,7 +41,7 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     if is_open(stores.state_table.run(run.run_id)):
         manifest = read_record(stores.models, key, Manifest)
         is_live, why = _promote(stores, promotions, run, manifest, request.error)
-        audience, warning = (audience_of(manifest), warn_about(manifest)) if is_live else (None, None)
+        audience, warning = (describe_api_audience(manifest), warn_about(manifest)) if is_live else (None, None)
         promotion = RunPromotion(is_promoted=is_live, why=why, audience=audience, warning=warning)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
         stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended) if is_open(row) else row)

@@ -28,8 +28,8 @@ from edgetrain.contracts.metrics import CLIENT_MEANS, METRICS_DEVIATION, TEST_PA
 from edgetrain.contracts.quality import Quality, RunQuality, lineage_of
 from edgetrain.detection.centres import MIN_SCORE
 from edgetrain.federated.auxiliary_tensors import without_auxiliary
-from edgetrain.federated.privacy.example_origins import example_lineage
-from edgetrain.federated.privacy.origins import redacted_lineage
+from edgetrain.federated.privacy.example_origins import add_example_lineage
+from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.federated.templates import frozen_with
 from edgetrain.federated.weights import encode, views
 from edgetrain.prediction.made_up_inputs import self_test_of
@@ -63,7 +63,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
     scores = {} if doubt_score is None else {DOUBT_SCORE: doubt_score}
     if run.trainer is not None and read_spec(stores, run.task, run.program_id).kind == "detection":
         scores[TRAINER_MIN_SCORE] = MIN_SCORE if min_score is None else min_score
-    lineage = example_lineage(_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
+    lineage = add_example_lineage(_lineage(run, last, files, scores, quality, metrics), run, last.closed.round)
     if not last.metrics and isinstance(reported, ReportedRound) and reported.deviation is not None:
         lineage[METRICS_DEVIATION] = reported.deviation
     version = stores.state_table.claim_version(run.task, owner)
@@ -205,4 +205,4 @@ def _lineage(
         return lineage
     if run.origins is None or privacy.model is None:  # an earlier version began the run
         return {**lineage, "epsilon": privacy.epsilon, "delta": privacy.delta}
-    return redacted_lineage(lineage, files, run.origins, privacy.model)
+    return redact_lineage(lineage, files, run.origins, privacy.model)

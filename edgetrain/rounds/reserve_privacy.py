@@ -20,10 +20,10 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import DataInvalid, PrivacyBudgetSpent
 from edgetrain.federated import sampling
-from edgetrain.federated.privacy.accounting import epsilon_of, loss_of, noise_multiplier_of
-from edgetrain.federated.privacy.budgets import with_run
-from edgetrain.federated.privacy.norm_limits import FIRST_NORM
-from edgetrain.federated.privacy.private_sums import seed_of
+from edgetrain.federated.privacy.accounting import compute_epsilon, compute_privacy_loss, get_noise_multiplier
+from edgetrain.federated.privacy.budgets import charge_run
+from edgetrain.federated.privacy.norm_limits import INITIAL_CLIP_NORM
+from edgetrain.federated.privacy.private_sums import derive_seed
 from edgetrain.rounds.private_round import Seeds, read_secret
 from edgetrain.rounds.shared import RoundStores
 from edgetrain.stores.base import ObjectStore, find_record, read_record, write_record
@@ -69,11 +69,11 @@ def _reserve(
     if number > 1:
         before = read_record(stores.runs, keys.round_privacy(run.run_id, number - 1), ReservedRound).privacy
     secret, secret_sha256 = _secret(seeds, run, before)
-    drawn = sampling.draw(index.clients, run.input.functions, seed_of(secret, "clients", number))
+    drawn = sampling.draw(index.clients, run.input.functions, derive_seed(secret, "clients", number))
     share = _share(run, len(index.clients), before)
     is_measured = share.metric_noise is not None and number >= stores.state_table.run(run.run_id).rounds
     share = share.model_copy(update={"rounds": number, "measurements": share.measurements + is_measured})
-    epsilon = epsilon_of(Uses(runs=(share,)), settings.delta)
+    epsilon = compute_epsilon(Uses(runs=(share,)), settings.delta)
     if settings.epsilon is not None and epsilon > settings.epsilon:
         raise PrivacyBudgetSpent(
             f"round {number} would bring run {run.run_id!r} to epsilon {epsilon:.3g}, but its input allows {settings.epsilon:g}: start "
@@ -81,7 +81,7 @@ def _reserve(
         )
     privacy = RoundPrivacy(
         clip_norm=_clip_norm(stores, run, settings, number),
-        noise_multiplier=noise_multiplier_of(run.input, share),
+        noise_multiplier=get_noise_multiplier(run.input, share),
         where=settings.where,
         sampling_probability=run.input.functions / len(index.clients) if run.input.functions else 1.0,
         expected_clients=run.input.clients_per_round,
@@ -122,7 +122,7 @@ def _model(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) 
     """Return what the round's model reveals, together with its task and its base versions."""
     if run.origins is None:
         return None
-    loss = None if run.origins.unprotected else loss_of(run.origins.earlier.including(share), delta)
+    loss = None if run.origins.unprotected else compute_privacy_loss(run.origins.earlier.including(share), delta)
     return ModelPrivacy(share=share, loss=loss, is_measured=is_measured)
 
 
@@ -130,7 +130,7 @@ def _clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, n
     if settings.clip_norm != ADAPTIVE:
         return float(settings.clip_norm)
     if number == 1:
-        return FIRST_NORM
+        return INITIAL_CLIP_NORM
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number - 1), ClosedRound)
     assert closed.privacy is not None, "the record of a private round has its epsilon"  # noqa: S101
     return closed.privacy.next_clip_norm
@@ -143,6 +143,6 @@ def _charge(stores: RoundStores, task: str, share: RunShare, describe: Describe 
     def charged(budget: PrivacyBudget) -> PrivacyBudget:
         devices = [] if budget.epsilon is None else charged_devices(stores.tickets, budget)
         others = budget.model_copy(update={"runs": tuple(run for run in budget.runs if run.run_id != share.run_id)})
-        return with_run(budget, reserving, devices, running_runs(stores.state_table, others, describe))
+        return charge_run(budget, reserving, devices, running_runs(stores.state_table, others, describe))
 
     stores.state_table.change_privacy_budget(task, charged)

@@ -17,7 +17,7 @@ from edgetrain.contracts import (
     SelectedCohort,
 )
 from edgetrain.federated import sampling
-from edgetrain.federated.masking.formats import format_of
+from edgetrain.federated.masking.formats import choose_round_format
 from edgetrain.federated.schedules import scheduled
 from edgetrain.rounds.participants import awaited_in
 from edgetrain.rounds.participants.functions import batches_of
@@ -53,7 +53,7 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         round=request.round,
         clients=chosen,
         base=_base_model(stores, run, request.round),
-        number_format=format_of(run, chosen, privacy),
+        number_format=choose_round_format(run, chosen, privacy),
         started_at=now,
         client_learning_rate=scheduled(run.client.learning_rate, run.client.schedule, request.round, given.rounds),
         server_learning_rate=scheduled(

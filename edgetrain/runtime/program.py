@@ -14,7 +14,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.detection.centres import with_mirrored
 from edgetrain.detection.views import STRONG, Views
 from edgetrain.errors import DataInvalid, TrainingFailed
-from edgetrain.federated.privacy.example_settings import uncovered
+from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
 from edgetrain.runtime import signatures
 from edgetrain.runtime.engines import Engine, EngineName, native_engine
 from edgetrain.runtime.features import Features
@@ -289,7 +289,7 @@ class TrainingProgram:
 
     def _noisy_gradients(self, settings: ClientSettings, examples: int) -> NoisyGradients | None:
         """Return the source of the steps' gradients if the settings have `example_privacy`."""
-        if (reason := uncovered(self.spec, settings)) is not None:
+        if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
             raise DataInvalid(reason)
         privacy = settings.example_privacy
         return (

@@ -14,7 +14,7 @@ import numpy.typing as npt
 from edgetrain.contracts import AUXILIARY, ClientSettings, RoundTerms, TaskSpec
 from edgetrain.errors import DataInvalid, TrainingFailed, UpdateLate, UpdateNotFinite
 from edgetrain.federated.bounds import bound_of, check_norm, check_values, kept_by_clients, norm_of, within
-from edgetrain.federated.privacy.private_sums import protect
+from edgetrain.federated.privacy.private_sums import privatize_update
 from edgetrain.federated.protocol.assignment import Assignment
 from edgetrain.federated.protocol.formats import update_format_of
 from edgetrain.federated.strategies.client import ClientState
@@ -178,7 +178,7 @@ def _encoded(
         for name, part in delta.items():  # an infinite update cannot be clipped, and would look finite after the noise
             check_values(name, part, LARGEST, client=client, advice=spec.rate_advice)
         seed = secrets.token_bytes(32)  # of noise that nobody else may know
-        delta = protect(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
+        delta = privatize_update(delta, spec.weights, kept, terms.privacy, terms.number_format, seed)
         loss = None
     _check_bounds(spec, terms, client, delta, reported)
     file = update_format_of(terms).encode(delta, spec.exchanged(terms.settings), assignment, reported)

@@ -34,15 +34,15 @@ from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.protocol.features import declining
 from edgetrain.owner import layout, rules
 from edgetrain.owner.handing_over import (
-    about_of,
-    head_of,
-    model_order,
+    describe_work,
+    encode_header,
+    hash_program,
+    make_model_order,
+    make_order,
     open_order,
     open_output,
     open_result,
-    order_of,
     parse_spec,
-    program_of,
 )
 from edgetrain.owner.ledger import Ledger
 from edgetrain.owner.results import bind_to_policy
@@ -117,12 +117,12 @@ class Courier:
         except WorkRefused as refusal:
             # The owner may want to look at a new program.
             spec = self._copy(training.spec) if training is not None and refusal.code == "program" else None
-            self._refuse(policy, ticket.ticket, about_of(attempt, ticket.terms, training, spec), refusal)
+            self._refuse(policy, ticket.ticket, describe_work(attempt, ticket.terms, training, spec), refusal)
             return Asked()
         if training is None or (order.is_done and ticket.terms.alone is None):
-            self._store.put_once(layout.order(attempt), head_of(order))
+            self._store.put_once(layout.order(attempt), encode_header(order))
         else:
-            self._downloads.store(layout.order(attempt), training.weights, head_of(order))
+            self._downloads.store(layout.order(attempt), training.weights, encode_header(order))
         self._last = attempt, order
         seconds = int(min(ticket.seconds, limits.MAX_DEVICE_WAIT_SECONDS)) + limits.SITE_JOB_SLACK_SECONDS
         return Asked(attempt=attempt, compares=ticket.terms.alone is not None, seconds=seconds)
@@ -133,7 +133,7 @@ class Courier:
             self._last[1] if self._last is not None and self._last[0] == attempt else open_order(self._store, attempt)
         )
         ticket, model = order.ticket, order.model
-        about = about_of(attempt, order.terms, model, None if model is None else model.spec)
+        about = describe_work(attempt, order.terms, model, None if model is None else model.spec)
         order, found = open_result(self._store, order, attempt)
         found = found or open_output(self._store, attempt)
         try:
@@ -169,7 +169,7 @@ class Courier:
         ticket = self._call(policy, lambda api: api.site_work(run_id if order is None else order.terms.run_id))
         # By now the run may have further work, which another execution does.
         if ticket is not None and (order is None or (order.ticket, order.terms) == (ticket.ticket, ticket.terms)):
-            about = about_of(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
+            about = describe_work(attempt or secrets.token_hex(16), ticket.terms, ticket.training, None)
             reason = "the work could not be received or sent: the state machine SiteWork, or a server's output, has the error"
             self._refuse(policy, ticket.ticket, about, WorkRefused(reason, code="failed"))
 
@@ -178,7 +178,7 @@ class Courier:
         order, found = open_result(self._store, open_order(self._store, attempt), attempt)
         if not self._ledger.has_charged(attempt) and not (found and self._ledger.has_charged(order.result)):
             found = found or open_output(self._store, attempt)
-            about = about_of(attempt, order.terms, order.model, None if order.model is None else order.model.spec)
+            about = describe_work(attempt, order.terms, order.model, None if order.model is None else order.model.spec)
             reason = "the process has ended during this work"
             record = AuditRecord(event="interrupted", policy=policy.sha256, about=about, reason=reason)
             self._withheld(policy, attempt, order, record, found and found[0])
@@ -206,16 +206,16 @@ class Courier:
                 raise WorkRefused(
                     "the ticket's two parts are for different work, or it is for another site", code="task"
                 )
-        program = None if training is None else program_of(training)
+        program = None if training is None else hash_program(training)
         rules.check_work(policy, terms, training, program, set(self._store.keys(layout.CONTROL)))
         model = None
         if training is not None:
             rules.check_sizes(policy, [file.size for file in (training.program, training.weights, *training.files)])
-            model = model_order(
+            model = make_model_order(
                 training, lambda file: self._copy(file, is_large=file in (training.program, ticket.first)), ticket.first
             )
         order = peers.with_seeds(
-            self._store, policy, order_of(ticket.ticket, policy.name or "", terms, model, deadline)
+            self._store, policy, make_order(ticket.ticket, policy.name or "", terms, model, deadline)
         )
         order = bind_to_policy(order, policy)
         peers.check_repeatable(self._store, policy, order)

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from edgetrain.contracts import DeclaredBudget, DeclaredTask, SiteDeclaration, SitePolicy, Spent
-from edgetrain.federated.privacy.site_budgets import metrics_noise
+from edgetrain.federated.privacy.site_budgets import get_metrics_noise
 from edgetrain.owner import layout
 from edgetrain.site.peers import public_key
 from edgetrain.stores.base import ObjectStore, find_record
@@ -16,7 +16,7 @@ def declaration_of(policy: SitePolicy, spent: Spent, key: str | None = None) -> 
         tasks={
             name: DeclaredTask(
                 needs_keeper=rules.mask_keeper is not None and not policy.peers,
-                metrics_noise=metrics_noise(policy, name),
+                metrics_noise=get_metrics_noise(policy, name),
             )
             for name, rules in policy.tasks.items()
         },

@@ -26,7 +26,7 @@ from edgetrain.datasets.one_client import for_the_owner
 from edgetrain.datasets.tabular.survey import MOST_WHOLE
 from edgetrain.errors import DataFileInvalid, WorkRefused
 from edgetrain.federated.sums.wide_sums import digits_of, products_of, sum_of
-from edgetrain.owner.data import as_setting, tables_of
+from edgetrain.owner.data import format_as_setting, open_tables
 from edgetrain.site import identifiers
 from edgetrain.site.groups import Groups, Numbers, groups_of_numbers, groups_of_words
 from edgetrain.tables.cells import distinct, is_number, text_of
@@ -66,7 +66,7 @@ def columns_of(folder: Path, options: SiteData, min_group: int, withheld: dict[s
     Raises:
         DataFileInvalid: the tables cannot be read, or do not show what a column is.
     """
-    with for_the_owner(as_setting):
+    with for_the_owner(format_as_setting):
         tables, columns = _read(folder, options)
         try:
             described = [_column(name, cells, options, min_group) for name, cells in columns.items()]
@@ -85,7 +85,7 @@ def tally_of(folder: Path, options: SiteData, question: TallyQuestion, min_group
         DataFileInvalid: see `columns_of`.
         WorkRefused: the site has fewer than `min_group` rows. Zeros would count as a site, and leave a masked sum to the others.
     """
-    with for_the_owner(as_setting):
+    with for_the_owner(format_as_setting):
         tables, columns = _read(folder, options)
         if (rows := sum(map(len, tables))) < min_group:
             raise WorkRefused(f"the tables have {rows:,} rows, and min_group is {min_group:,}", code="examples")
@@ -123,7 +123,7 @@ def _read(folder: Path, options: SiteData) -> tuple[list[Table], dict[str, Cells
     """Return the tables, and the named columns of the first one that the owner does not ignore."""
     if options.format not in (None, "csv"):
         raise DataFileInvalid(f"format is {options.format}: only tables can be described")
-    files = tables_of(folder, options, "site")
+    files = open_tables(folder, options, "site")
     reading = replace(files.options.reading, names=() if options.label_column else USUAL)
     tables = [table for _, table in files.read(reading, Remarks())]
     if not tables:

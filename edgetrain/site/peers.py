@@ -8,10 +8,10 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 from edgetrain.contracts import AuditRecord, ModelOrder, PeerMasks, SiteOrder, SiteOutput, SitePolicy
 from edgetrain.contracts.privacy.peers import group_hash
 from edgetrain.errors import DataInvalid, ObjectNotFound, WorkRefused
-from edgetrain.federated.masking.peers import seeds_for
+from edgetrain.federated.masking.peers import derive_pairwise_seeds
 from edgetrain.owner import layout
 from edgetrain.owner.audit import AuditLog
-from edgetrain.owner.handing_over import program_of
+from edgetrain.owner.handing_over import hash_program
 from edgetrain.owner.rules import draws_noise
 from edgetrain.stores.base import ObjectStore
 from edgetrain.support.x25519 import public_text
@@ -53,7 +53,9 @@ def with_seeds(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> Site
         )
     parts = [group, order.terms.model_dump(mode="json"), *_chosen(store, order.model)]
     context = hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
-    return order.model_copy(update={"result": context, "peers": seeds_for(key, order.site, policy.peers, context)})
+    return order.model_copy(
+        update={"result": context, "peers": derive_pairwise_seeds(key, order.site, policy.peers, context)}
+    )
 
 
 def check_repeatable(store: ObjectStore, policy: SitePolicy, order: SiteOrder) -> None:
@@ -90,7 +92,7 @@ def _chosen(store: ObjectStore, model: ModelOrder | None) -> list[object]:
     except ObjectNotFound as error:
         raise WorkRefused("the ticket continues from an update that this site has not sent", code="task") from error
     files = [None if file is None else file.sha256 for file in (model.strategy, model.first)]
-    return [model.terms.model_dump(mode="json"), program_of(model), model.weights_sha256, *files, last]
+    return [model.terms.model_dump(mode="json"), hash_program(model), model.weights_sha256, *files, last]
 
 
 def _private_key(store: ObjectStore) -> X25519PrivateKey:

@@ -33,10 +33,10 @@ from edgetrain.errors import (
     WorkRefused,
 )
 from edgetrain.federated import weights
-from edgetrain.federated.masking.tallies import tally_for
+from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.owner import layout, rules
 from edgetrain.owner.data import read_by_trainer, read_examples
-from edgetrain.owner.handing_over import open_output, program_of, read_order, write_output
+from edgetrain.owner.handing_over import hash_program, open_output, read_order, write_output
 from edgetrain.owner.results import bind_to_data, check_nothing_removed, list_versions
 from edgetrain.owner.turn import Turns
 from edgetrain.runtime.programs import Load, Program, load_built
@@ -174,7 +174,7 @@ class Worker:
     def _allowed(self, policy: SitePolicy, order: SiteOrder) -> TaskPolicy:
         """Apply the policy once more, so that a faulty courier cannot order what it forbids."""
         model = order.model
-        program = None if model is None else program_of(model)
+        program = None if model is None else hash_program(model)
         # Pauses are the courier's, so the owner's changes matter only for a program that the policy does not name.
         named = policy.tasks[order.terms.task].programs if order.terms.task in policy.tasks else ()
         approved = (
@@ -210,7 +210,7 @@ class Worker:
                 deadline=deadline,
                 clock=self._clock,
                 note=notes.append,
-                metrics_noise=rules.noise_of_metrics(policy, order.terms),
+                metrics_noise=rules.choose_metrics_noise(policy, order.terms),
             )
         except UpdateLate as error:
             remedy = (
@@ -261,4 +261,4 @@ def _described(folder: Path, order: SiteOrder, allowed: TaskPolicy) -> SiteResul
     if question is None:
         return SiteResult(columns=describing.columns_of(folder, allowed.read, allowed.min_group))
     numbers = describing.tally_of(folder, allowed.read, question, allowed.min_group)
-    return SiteResult(tally=tally_for(numbers, order.terms, order.site, order.peers))
+    return SiteResult(tally=encode_tally(numbers, order.terms, order.site, order.peers))

@@ -39,7 +39,7 @@ enrolment = shell.json("devices", "enrol", "bin")
 shell.run("device", "enrol", "--api", enrolment["api"], "--code", enrolment["code"])
 shutil.copytree("north/data/test", "new", copy_function=lambda old, _: shutil.copy(old, "new"))
 lines = shell.run("device", "run", "--task", "resnet", "--input", "new", "--once").stdout.splitlines()
-on_device = {Path(line["file"]).name: [*line["probabilities"].values()] for line in map(json.loads, lines)}
+on_device = {Path(line["picture"]).name: [*line["probabilities"].values()] for line in map(json.loads, lines)}
 
 import resnet  # noqa: E402
 

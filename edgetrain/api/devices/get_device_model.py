@@ -14,7 +14,7 @@ from edgetrain.api.ports import VersionStore
 from edgetrain.api.rounds.pacing import Pace
 from edgetrain.contracts import DeviceModel, Signed
 from edgetrain.errors import ObjectNotFound, RequestRefused
-from edgetrain.federated.privacy.site_names import public_manifest, signature_file
+from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
 from edgetrain.fleet.pace import MODELS
 from edgetrain.fleet.rollouts import find_lack, upgrade_advice, version_for
 from edgetrain.prediction.versions import add_attached_files
@@ -106,9 +106,9 @@ def _signed_manifest(catalogue: Catalogue, store: VersionStore, task: str, versi
         RequestRefused: an earlier version has rolled it out, and has signed it only with the names.
     """
     stored = catalogue.manifest_bytes(task, version)
-    public = add_attached_files(public_manifest(stored), store.get)
+    public = add_attached_files(anonymize_manifest(stored), store.get)
     try:
-        signature = store.get(keys.model_file(task, version, signature_file(stored, public)))
+        signature = store.get(keys.model_file(task, version, choose_signature_file(stored, public)))
     except ObjectNotFound as error:
         if public == stored:
             raise

@@ -18,7 +18,7 @@ from edgetrain.api.http import shown, utc
 from edgetrain.contracts import CheckIn, DeviceRow, ReportRow, SiteJob, SiteRow
 from edgetrain.contracts.sites.at_operator import SiteVisit
 from edgetrain.errors import RequestRefused
-from edgetrain.federated.privacy.site_budgets import epsilon_after
+from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
 from edgetrain.stores.fleet.devices import DeviceStore
 from edgetrain.stores.fleet.sites import SiteStore, region_of
 from edgetrain.stores.trained_tasks import Programs, trained_tasks
@@ -133,7 +133,7 @@ def _site(row: SiteRow, jobs: list[SiteJob], now: float) -> SiteEntry:
         seen_at=None if visit is None else utc(visit.at, "seconds"),
         software=None if visit is None else visit.software,
         refusals=tuple(refusals[:SITE_REFUSALS]),
-        budget=None if budget is None else SiteBudget(epsilon=budget.epsilon, spent=epsilon_after(budget)),
+        budget=None if budget is None else SiteBudget(epsilon=budget.epsilon, spent=compute_site_epsilon(budget)),
         masks=None if row.declared is None else row.declared.masks,
         peers=() if row.declared is None else tuple(sorted(row.declared.peers)),
     )

@@ -5,7 +5,7 @@ import hashlib
 from edgetrain.api.callers import sees_sites
 from edgetrain.api.http import REVALIDATE, Request, Response, parameters
 from edgetrain.api.models.catalogue import Catalogue
-from edgetrain.federated.privacy.site_names import public_manifest
+from edgetrain.federated.privacy.site_names import anonymize_manifest
 
 
 def get_latest_model(catalogue: Catalogue, request: Request) -> Response:
@@ -17,7 +17,7 @@ def get_latest_model(catalogue: Catalogue, request: Request) -> Response:
     parameters(request)
     task = request.path["task"]
     stored = catalogue.manifest_bytes(task, catalogue.versions(task)[0])
-    return unless_unchanged(request, stored if sees_sites(request) else public_manifest(stored))
+    return unless_unchanged(request, stored if sees_sites(request) else anonymize_manifest(stored))
 
 
 def unless_unchanged(request: Request, body: bytes) -> Response:

@@ -12,9 +12,9 @@ from edgetrain.api.runs.messages import Epsilon
 from edgetrain.api.runs.watched_rounds import shown_of
 from edgetrain.contracts import Manifest
 from edgetrain.contracts.metrics import METRICS_DEVIATION
-from edgetrain.federated.privacy.audience import audience_of
-from edgetrain.federated.privacy.conditions import DECLARED, conditions_of
-from edgetrain.federated.privacy.site_names import public_audience, public_lineage
+from edgetrain.federated.privacy.audience import describe_api_audience
+from edgetrain.federated.privacy.conditions import DECLARED, list_version_conditions
+from edgetrain.federated.privacy.site_names import anonymize_audience, anonymize_lineage
 from edgetrain.judging.comparison import compare_versions
 from edgetrain.judging.verdicts import verdict_on
 
@@ -42,18 +42,22 @@ def list_model_versions(catalogue: Catalogue, request: Request) -> Response:
 
 def _version(manifest: Manifest, beside: Manifest | None, names_sites: bool) -> Version:
     """Return the public part of a manifest: everything except where the files are stored, and perhaps the names of sites."""
-    audience, means, conditions = audience_of(manifest), manifest.client_means, conditions_of(manifest)
+    audience, means, conditions = (
+        describe_api_audience(manifest),
+        manifest.client_means,
+        list_version_conditions(manifest),
+    )
     return Version(
         version=manifest.version,
         created_at=manifest.created_at,
         files=tuple(VersionFile(name=file.name, sha256=file.sha256, size=file.size) for file in manifest.files),
         metrics=manifest.metrics,
         client_means=means,
-        lineage=manifest.lineage if names_sites else public_lineage(manifest.lineage),
+        lineage=manifest.lineage if names_sites else anonymize_lineage(manifest.lineage),
         privacy=conditions,
         shown=shown_of(manifest.metrics, manifest.lineage.get(METRICS_DEVIATION), means) if manifest.metrics else None,
         epsilon=_epsilon(manifest.lineage, is_declared=DECLARED in conditions),
-        audience=audience if names_sites else public_audience(audience),
+        audience=audience if names_sites else anonymize_audience(audience),
         verdict=verdict_on(manifest),
         comparison=None if beside is None or beside.version == manifest.version else compare_versions(manifest, beside),
     )

@@ -14,7 +14,7 @@ from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import RunRow
 from edgetrain.contracts.executions import Status
 from edgetrain.errors import InvalidRunInput, RequestRefused, RunNotFound
-from edgetrain.federated.privacy.site_names import public_audience
+from edgetrain.federated.privacy.site_names import anonymize_audience
 from edgetrain.stores.executions import Execution, Executions
 from edgetrain.stores.run_history import RunState, settled
 from edgetrain.stores.state_table import StateTable
@@ -114,7 +114,7 @@ class Runs:
         failed = ended and state.status != "SUCCEEDED"
         promotion = row.promotion
         if promotion is not None and not admin:
-            promotion = promotion.model_copy(update={"audience": public_audience(promotion.audience)})
+            promotion = promotion.model_copy(update={"audience": anonymize_audience(promotion.audience)})
         return RunEntry(
             run_id=row.run_id,
             task=row.task,

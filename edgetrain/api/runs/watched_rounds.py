@@ -31,8 +31,8 @@ from edgetrain.contracts.metrics import main_metric, means_words, noise_words
 from edgetrain.contracts.records import is_remote
 from edgetrain.contracts.run_input import CAUSED_BY_DATA
 from edgetrain.errors import ModelDiverged, ObjectNotFound, QuorumNotReached
-from edgetrain.federated.privacy.example_origins import example_epsilon_after
-from edgetrain.federated.privacy.site_names import public_reason
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
+from edgetrain.federated.privacy.site_names import anonymize_reason
 from edgetrain.history.public import RECORDS, PublicHistory
 from edgetrain.history.redaction import redact_cause
 from edgetrain.reporting.differences import differences
@@ -205,7 +205,7 @@ class WatchedRounds:
             kind="site" if sites else "device",
             clients=len(reported.sites or reported.devices),
             examples=reported.examples,
-            why=public_reason(reported.why, sites),
+            why=anonymize_reason(reported.why, sites),
         )
 
     def _look(self, run_id: str, number: int, _moment: int) -> LiveRound | None:
@@ -228,7 +228,7 @@ class WatchedRounds:
     def _read_privacy(self, run_id: str, done: int) -> RunPrivacy | None:
         run = self._history.record(run_id)
         if (examples := run.input.example_privacy) is not None:
-            epsilon = example_epsilon_after(run, done) if done else None
+            epsilon = compute_run_example_epsilon(run, done) if done else None
             return RunPrivacy(
                 unit="example",
                 epsilon=epsilon,

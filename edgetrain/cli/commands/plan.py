@@ -35,7 +35,7 @@ def plan(
 
 def show(found: "PlanDocument", *, is_on_aws: bool) -> None:
     """Print a plan and its assumptions."""
-    from edgetrain.federated.privacy.conditions import example_words
+    from edgetrain.federated.privacy.conditions import describe_example_epsilon
     from edgetrain.reporting import numbers
 
     rounds, clients = numbers.counted(found.rounds, "round"), numbers.counted(found.clients_per_round, "client")
@@ -54,7 +54,8 @@ def show(found: "PlanDocument", *, is_on_aws: bool) -> None:
     if (examples := found.example_privacy) is not None:
         why = "" if examples.unprotected is None else f" ({examples.unprotected})"
         console.result(
-            f"Privacy: {example_words(examples.epsilon, examples.delta)}{why}, with noise of {examples.noise_multiplier:.3g} times the "
+            f"Privacy: {describe_example_epsilon(examples.epsilon, examples.delta)}{why}, "
+            f"with noise of {examples.noise_multiplier:.3g} times the "
             f"clip norm in {numbers.counted(examples.steps, 'step')} a round at sampling rate {examples.sampling_rate:g}."
         )
     for sentence in () if found.site_needs is None else found.site_needs.sentences():

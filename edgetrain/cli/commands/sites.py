@@ -79,12 +79,12 @@ def list_(*, deployment: "Deployment", as_json: bool) -> None:
 
 
 def _budget(row: "SiteRow") -> str:
-    from edgetrain.federated.privacy.site_budgets import epsilon_after
+    from edgetrain.federated.privacy.site_budgets import compute_site_epsilon
 
     if row.declared is None:
         return "unknown"
     budget = row.declared.budget
-    return "no budget" if budget is None else f"{epsilon_after(budget):.3g} of {budget.epsilon:g}"
+    return "no budget" if budget is None else f"{compute_site_epsilon(budget):.3g} of {budget.epsilon:g}"
 
 
 @group.command()

@@ -298,11 +298,11 @@ def few_devices(document: "RunDocument") -> str | None:
 
 def spent_privacy(document: "RunDocument") -> str | None:
     """Return the epsilon of a private run's last model. For other runs, return None."""
-    from edgetrain.federated.privacy.conditions import DECLARED, example_words, words_of
+    from edgetrain.federated.privacy.conditions import DECLARED, describe_example_epsilon, describe_privacy_loss
 
     if document.input.example_privacy is not None and document.rounds:
         epsilon, delta = document.rounds[-1].example_epsilon, document.input.example_privacy.delta
-        return example_words(epsilon, delta, is_declared=DECLARED in document.privacy)
+        return describe_example_epsilon(epsilon, delta, is_declared=DECLARED in document.privacy)
     settings = document.input.privacy
     if settings is None or not document.rounds:
         return None
@@ -311,14 +311,14 @@ def spent_privacy(document: "RunDocument") -> str | None:
         is_earlier = any(one.name == "counts" and one.state != "holds" for one in document.privacy)
         return f"epsilon {last.epsilon or 0:.3g} at delta {settings.delta:g}" if is_earlier else "no epsilon"
     is_more = last.privacy_loss.epsilon > (last.epsilon or 0)
-    return words_of(last.privacy_loss) + (f"; this run alone has {last.epsilon:.3g}" if is_more else "")
+    return describe_privacy_loss(last.privacy_loss) + (f"; this run alone has {last.epsilon:.3g}" if is_more else "")
 
 
 def note_privacy(document: "RunDocument") -> None:
     """Say what a private run has left out or added noise to, and what its epsilon does not cover."""
-    from edgetrain.federated.privacy.conditions import remarks_on
+    from edgetrain.federated.privacy.conditions import list_caveats
 
-    for remark in remarks_on(document.privacy):
+    for remark in list_caveats(document.privacy):
         console.note(remark)
 
 

@@ -14,8 +14,8 @@ from edgetrain.datasets.sources import ClientPart
 from edgetrain.datasets.tabular.files import Tables
 from edgetrain.datasets.tabular.survey import TableSurvey
 from edgetrain.errors import DataFileInvalid, UsageError
-from edgetrain.federated.privacy.gaussian import noise_at
-from edgetrain.federated.privacy.noisy_means import deviation_of, noisy_means
+from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise
+from edgetrain.federated.privacy.noisy_means import compute_mean_noise, compute_noisy_means
 from edgetrain.tables.columns import Category, Column, Columns, Number
 from edgetrain.tables.labels import USUAL, label_remedy
 from edgetrain.tables.survey import Spread
@@ -135,14 +135,14 @@ def with_statistics(
     values = np.array([_moments(survey, public, part) for part in parts if not part.held_out])
     clients, epsilon = len(values), EPSILON if public.epsilon is None else public.epsilon
     survey = replace(survey, rows=ROWS * clients, clients=clients)
-    noise = float(f"{noise_at(epsilon, DEFAULT_DELTA) * 1.001:.4g}") if epsilon else 0.0  # rounded up
-    error = deviation_of(noise, len(public.bounds), 2) / (2 * max(clients, 1))
+    noise = float(f"{calibrate_gaussian_noise(epsilon, DEFAULT_DELTA) * 1.001:.4g}") if epsilon else 0.0  # rounded up
+    error = compute_mean_noise(noise, len(public.bounds), 2) / (2 * max(clients, 1))
     if not public.bounds or not epsilon or (public.epsilon is None and error > USEFUL):
         why = (
             f", because {clients:,} clients are too few for statistics with noise" if public.bounds and epsilon else ""
         )
         return survey, TaskOrigin(kind="public", given=public.checksum), f"Numbers are scaled by their bounds{why}."
-    moments = iter(noisy_means(values, noise))
+    moments = iter(compute_noisy_means(values, noise))
 
     def spread_of(name: str) -> Spread:
         """Combine the noisy moments with those of the bounds, by how much each can be trusted."""

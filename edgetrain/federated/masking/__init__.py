@@ -1,8 +1,13 @@
-"""Secure aggregation: clients add masks to their updates, and the mask keeper gives the aggregator only the sum of the masks.
+"""Secure aggregation: clients add masks to their updates, so that the aggregator learns only their sum.
 
-The aggregator reads masked updates, the keeper reads seeds, and neither reads an update. Clients need not know one another, and one that
-drops out before the round is sealed is in neither sum. K. Bonawitz et al., "Practical Secure Aggregation for Privacy-Preserving Machine
-Learning" (CCS 2017), achieve the same without a second party, but with more messages between clients.
+With a mask keeper (`keeper`, `seeds`), there are two servers that must not collude. The aggregator reads masked updates, the keeper reads
+the seeds of their masks, and it returns only the sum of at least `fewest` masks, once for each round. Clients need not know one another,
+and one that drops out is in neither sum.
 
-Sites that have pinned each other's keys need no keeper: their masks cancel in the sum (`peers`), so none of them may drop out.
+With peers (`peers`), there is no second server. Sites that have pinned each other's keys use pairwise masks, which cancel in the sum, as in
+Bonawitz et al., "Practical Secure Aggregation for Privacy-Preserving Machine Learning" (CCS 2017). There is no secret sharing, so none may
+drop out.
+
+A mask is a pseudorandom stream (`streams`) in a ring of integers (`ring`). Masks give no differential privacy: the sum is exact, unless
+the keeper adds noise (`edgetrain.federated.privacy.private_sums`). Test: `tests/unit/federated/masking/test_masks.py`.
 """

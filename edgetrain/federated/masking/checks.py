@@ -26,11 +26,11 @@ def read_masked_header(source: ByteSource, masked_bytes: int, *, client: str, ha
     header = read_header(source, client=client)
     check_tensors(header, [TensorSpec(name=MASKED, shape=(masked_bytes,), dtype="uint8")], client=client)
     if has_seed:
-        seed_of(header, client=client)
+        read_sealed_seed(header, client=client)
     return header
 
 
-def discord_in(contexts: Mapping[str, str | None]) -> str | None:
+def find_context_mismatch(contexts: Mapping[str, str | None]) -> str | None:
     """Return why the masks of these sites do not cancel, or None if all have the same context. That includes all their keys."""
     groups: dict[str | None, list[str]] = {}
     for site, context in contexts.items():
@@ -43,7 +43,7 @@ def discord_in(contexts: Mapping[str, str | None]) -> str | None:
     return f"the masks of {first} are for other keys or terms than those of {' and of '.join(others)}, so the sum would be noise"
 
 
-def seed_of(header: Header, *, client: str) -> str:
+def read_sealed_seed(header: Header, *, client: str) -> str:
     """Return the sealed seed.
 
     Raises:

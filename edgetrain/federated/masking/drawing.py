@@ -5,12 +5,12 @@ from typing import Literal, NamedTuple
 
 from edgetrain.contracts import Masks, PeerMasks, PeerSeeds
 from edgetrain.errors import WorkRefused
-from edgetrain.federated.masking.peers import mask_against
-from edgetrain.federated.masking.seeds import context_of, seal_seed
+from edgetrain.federated.masking.peers import derive_pairwise_mask
+from edgetrain.federated.masking.seeds import encode_context, seal_seed
 from edgetrain.federated.masking.streams import SEED_BYTES, Mask
 
 
-class Covered(NamedTuple):
+class MaskTarget(NamedTuple):
     """What a mask covers. `size` is the bytes of a number, and `noise` is what the keeper must add to the sum."""
 
     part: Literal["update", "tally"]
@@ -21,7 +21,7 @@ class Covered(NamedTuple):
     noise: int | None = None
 
 
-class Drawn(NamedTuple):
+class DrawnMask(NamedTuple):
     """A mask, and what is sent with its numbers: the `seed` that is sealed for the keeper, or the `context` of a site's peers."""
 
     mask: Mask
@@ -29,7 +29,7 @@ class Drawn(NamedTuple):
     context: str | None = None
 
 
-def draw_mask(masks: Masks | PeerMasks, covered: Covered, peers: PeerSeeds | None) -> Drawn:
+def draw_mask(masks: Masks | PeerMasks, covered: MaskTarget, peers: PeerSeeds | None) -> DrawnMask:
     """Return a mask of the kind that the terms ask for.
 
     Raises:
@@ -37,8 +37,8 @@ def draw_mask(masks: Masks | PeerMasks, covered: Covered, peers: PeerSeeds | Non
     """
     if isinstance(masks, Masks):
         seed = secrets.token_bytes(SEED_BYTES)
-        context = context_of(masks, covered.run_id, covered.round, covered.client, covered.size, covered.noise)
-        return Drawn(Mask((seed,)), seed=seal_seed(seed, masks.keeper, context))
+        context = encode_context(masks, covered.run_id, covered.round, covered.client, covered.size, covered.noise)
+        return DrawnMask(Mask((seed,)), seed=seal_seed(seed, masks.keeper, context))
     if peers is None or len(peers.added) + len(peers.subtracted) != masks.fewest - 1:
         raise WorkRefused("the work is masked against peers, and this client has no seeds for them", code="masks")
-    return Drawn(mask_against(peers, covered.part), context=peers.context)
+    return DrawnMask(derive_pairwise_mask(peers, covered.part), context=peers.context)

@@ -4,11 +4,11 @@ from collections.abc import Collection, Sequence
 from math import ceil
 
 from edgetrain.contracts import NOISY_BYTES, ClientData, NumberFormat, RoundPrivacy, RunRecord, TensorSpec
-from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums import number_format
 
 
-def format_of(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPrivacy | None) -> NumberFormat:
+def choose_round_format(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPrivacy | None) -> NumberFormat:
     """Return the number format of a round in which functions train `clients`.
 
     With masks the format includes the bytes of an element: the fewest in which the sum of all updates fits. If the run is also private,
@@ -20,16 +20,16 @@ def format_of(run: RunRecord, clients: Sequence[ClientData], privacy: RoundPriva
         return chosen
     if privacy is not None and privacy.where == "server":
         assert run.parameters is not None, "StartRun writes it for these runs"  # noqa: S101
-        noise = ceil(sigma_of(privacy.clip_norm, privacy.noise_multiplier, chosen, run.parameters))
+        noise = ceil(compute_noise_deviation(privacy.clip_norm, privacy.noise_multiplier, chosen, run.parameters))
         return chosen.model_copy(update={"masked_bytes": NOISY_BYTES, "masked_noise": noise})
     weight = len(clients) + given.devices
     if given.strategy.weighting == "examples":
-        most = (client.num_examples if client.is_counted else given.max_examples for client in clients)
-        weight = sum(most) + given.devices * given.max_device_examples
+        counts = (client.num_examples if client.is_counted else given.max_examples for client in clients)
+        weight = sum(counts) + given.devices * given.max_device_examples
     largest = weight * given.max_abs_delta * 2.0**chosen.fraction_bits
     return chosen.model_copy(update={"masked_bytes": 6 if largest < 2.0**47 else 8})
 
 
-def numbers_of(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:
+def count_elements(specs: Sequence[TensorSpec], statistics: Collection[str]) -> int:
     """Return the number of elements in an update: one for each parameter, and a second one for each parameter that is a statistic."""
     return sum(spec.size * (2 if spec.name in statistics else 1) for spec in specs)

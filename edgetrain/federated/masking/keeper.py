@@ -19,9 +19,9 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.bounds import BLOCK
-from edgetrain.federated.masking.ring import bytes_of
-from edgetrain.federated.masking.seeds import context_of, open_seed, public_text
-from edgetrain.federated.masking.streams import mask_of
+from edgetrain.federated.masking.ring import pack_elements
+from edgetrain.federated.masking.seeds import encode_context, encode_public_key, open_seed
+from edgetrain.federated.masking.streams import expand_seed
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.weights import chunks
 from edgetrain.support.p256 import PrivateKey, private_pem
@@ -45,18 +45,18 @@ class Keeper:
 
     def key(self) -> str:
         """Return the public key."""
-        return public_text(self._key)
+        return encode_public_key(self._key)
 
     def terms(self) -> KeeperTerms:
-        """See `MaskKeeper`."""
+        """Return the public key, and the fewest clients of a sum."""
         return KeeperTerms(key=self.key(), fewest=self._fewest, version=MASKS_VERSION)
 
     def unreadable(self, question: SeedsQuestion) -> tuple[str, ...]:
-        """See `MaskKeeper`."""
-        return tuple(client for client, seed in self._open(question).items() if seed is None)
+        """Return the clients whose seeds cannot be decrypted in this round's context."""
+        return tuple(client for client, seed in self._decrypt_seeds(question).items() if seed is None)
 
     def masks(self, question: SumQuestion) -> bytes:
-        """See `MaskKeeper`."""
+        """Return a part of the sum of the clients' masks, less the round's noise. Raises as `MaskKeeper.masks` does."""
         if question.noise is not None and question.masked_bytes != NOISY_BYTES:
             raise MasksRefused(
                 f"round {question.round} of {question.run_id}: noise was requested for numbers of {question.masked_bytes} bytes: "
@@ -68,14 +68,14 @@ class Keeper:
                 f"round {question.round} of {question.run_id}: the masks of {len(question.seeds)} clients were requested: "
                 f"expected at least {fewest}"
             )
-        opened = self._open(question)
+        opened = self._decrypt_seeds(question)
         seeds = [seed for seed in opened.values() if seed is not None]
         if len(seeds) < len(opened):
             raise MasksRefused(
                 f"round {question.round} of {question.run_id}: {len(opened) - len(seeds)} seeds cannot be decrypted: expected "
                 "seeds for this keeper and this round"
             )
-        row = _row(question)
+        row = _record_question(question)
         if not self._answered.claim(question, row):
             raise MasksRefused(
                 f"round {question.round} of {question.run_id} was already summed for other clients: expected the same clients"
@@ -83,25 +83,25 @@ class Keeper:
         total = np.zeros(question.count, np.uint64)
         for start, stop in chunks(question.count, BLOCK):
             for seed in seeds:
-                total[start:stop] += mask_of(seed, question.first + start, stop - start, question.masked_bytes)
+                total[start:stop] += expand_seed(seed, question.first + start, stop - start, question.masked_bytes)
         if question.noise is not None:
-            total -= self._noise(question, row).view(np.uint64)  # it stays in the sum when the masks are removed
-        return bytes_of(total, question.masked_bytes).tobytes()
+            total -= self._draw_noise(question, row).view(np.uint64)  # it stays in the sum when the masks are removed
+        return pack_elements(total, question.masked_bytes).tobytes()
 
-    def _noise(self, question: SumQuestion, row: AnsweredRound) -> npt.NDArray[np.int64]:
+    def _draw_noise(self, question: SumQuestion, row: AnsweredRound) -> npt.NDArray[np.int64]:
         """Draw the noise of a private round. It follows from the keeper's key, so that the same question gets the same answer."""
         secret = private_pem(self._key)
         seed = hmac.digest(secret, f"noise/{question.nonce}/{row.question_sha256}".encode(), "sha256")
         return discrete_gaussian(seed, question.first, question.count, float(question.noise or 0))
 
-    def _open(self, question: MaskedRound) -> dict[str, bytes | None]:
+    def _decrypt_seeds(self, question: MaskedRound) -> dict[str, bytes | None]:
         asked = MaskedRound(**{name: getattr(question, name) for name in MaskedRound.model_fields})
         if self._opened[0] != asked:
             # Earlier clients use the first context. It implies the width where that matters, because noise is only added to 8 bytes.
             first, opened = asked.model_copy(update={"version": 1}), {}
             for client, sealed in asked.seeds.items():
                 contexts = (
-                    context_of(one, one.run_id, one.round, client, one.masked_bytes, one.noise)
+                    encode_context(one, one.run_id, one.round, client, one.masked_bytes, one.noise)
                     for one in (asked, first)
                 )
                 opened[client] = next(
@@ -111,7 +111,7 @@ class Keeper:
         return self._opened[1]
 
 
-def _row(question: SumQuestion) -> AnsweredRound:
+def _record_question(question: SumQuestion) -> AnsweredRound:
     """Return the record of a question: its clients and seeds, the size of the summed numbers, and the noise."""
     fields = [question.fewest, question.masked_bytes, *sorted(question.seeds.items())]
     fields += [] if question.noise is None else [question.noise]
@@ -125,5 +125,5 @@ class MemoryAnswers:
         self._rows: dict[tuple[str, str, int], AnsweredRound] = {}
 
     def claim(self, question: MaskedRound, row: AnsweredRound) -> bool:
-        """See `AnsweredRounds`."""
+        """Record the question of a round, and return False if the round has another."""
         return self._rows.setdefault((question.nonce, question.run_id, question.round), row) == row

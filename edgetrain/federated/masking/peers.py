@@ -17,7 +17,7 @@ from edgetrain.support.x25519 import shared_secret
 PURPOSE: Final = "edgetrain/peers/1"
 
 
-def seeds_for(key: X25519PrivateKey, site: str, peers: Mapping[str, str], context: str) -> PeerSeeds:
+def derive_pairwise_seeds(key: X25519PrivateKey, site: str, peers: Mapping[str, str], context: str) -> PeerSeeds:
     """Return a site's seeds with each of its peers in one context.
 
     Raises:
@@ -35,7 +35,7 @@ def seeds_for(key: X25519PrivateKey, site: str, peers: Mapping[str, str], contex
     )
 
 
-def mask_against(seeds: PeerSeeds, part: Literal["update", "tally"]) -> Mask:
+def derive_pairwise_mask(seeds: PeerSeeds, part: Literal["update", "tally"]) -> Mask:
     """Return the mask of one part of a result. The masks of the two parts are independent."""
 
     def expanded(seed: str) -> bytes:

@@ -13,11 +13,11 @@ from edgetrain.contracts import MaskedBytes
 UInt64 = npt.NDArray[np.uint64]
 Int64 = npt.NDArray[np.int64]
 #: Bytes that the memory needs beyond the last element, because eight are read at a time.
-SPARE: Final = 2
+SPARE_BYTES: Final = 2
 
 
-def numbers_in(memory: bytes | bytearray | memoryview, count: int, size: MaskedBytes) -> UInt64:
-    """Return the first `count` numbers in `memory`, which has `SPARE` bytes beyond them.
+def view_elements(memory: bytes | bytearray | memoryview, count: int, size: MaskedBytes) -> UInt64:
+    """Return the first `count` numbers in `memory`, which has `SPARE_BYTES` bytes beyond them.
 
     The upper 16 bits of a 6-byte element belong to the next one. They do not affect sums modulo 2^48, and `reduced` removes
     them. So nothing is copied or shifted.
@@ -25,14 +25,14 @@ def numbers_in(memory: bytes | bytearray | memoryview, count: int, size: MaskedB
     return np.ndarray((count,), "<u8", buffer=memory, strides=(size,))
 
 
-def reduced(numbers: UInt64, size: MaskedBytes) -> UInt64:
-    """Clear the bits above the elements' size, in place."""
+def reduce_to_ring(numbers: UInt64, size: MaskedBytes) -> UInt64:
+    """Reduce numbers modulo 2^(8 size), in place."""
     if size == 6:
         numbers &= np.uint64(2**48 - 1)
     return numbers
 
 
-def bytes_of(numbers: UInt64, size: MaskedBytes) -> npt.NDArray[np.uint8]:
+def pack_elements(numbers: UInt64, size: MaskedBytes) -> npt.NDArray[np.uint8]:
     """Return the elements in `size` bytes each, without the bits above."""
     whole = np.ascontiguousarray(numbers, "<u8")
     if size == 8:
@@ -43,8 +43,8 @@ def bytes_of(numbers: UInt64, size: MaskedBytes) -> npt.NDArray[np.uint8]:
     return kept.view(np.uint8)
 
 
-def signed(numbers: UInt64, size: MaskedBytes) -> Int64:
-    """Return the integers closest to 0 that the elements represent, in place."""
+def sign_extend(numbers: UInt64, size: MaskedBytes) -> Int64:
+    """Return the signed integers that elements of the ring represent, in place."""
     if size == 6:
         numbers <<= np.uint64(16)
         numbers.view(np.int64)[:] >>= np.int64(16)

@@ -18,7 +18,7 @@ SUITE: Final = hpke.Suite(hpke.KEM.P256, hpke.KDF.HKDF_SHA256, hpke.AEAD.AES_128
 PURPOSE: Final = "edgetrain mask"
 
 
-def context_of(
+def encode_context(
     asked: Masks | MaskedRound, run_id: str, round_number: int, client: str, size: int | None, noise: int | None
 ) -> bytes:
     """Return the context to which a client binds its seed. No part contains a slash.
@@ -33,7 +33,7 @@ def context_of(
     return "/".join(map(str, parts)).encode()
 
 
-def public_text(key: PrivateKey) -> str:
+def encode_public_key(key: PrivateKey) -> str:
     """Return the public key in the form in which clients receive it."""
     point = key.public_key().public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
     return base64.b64encode(point).decode()

@@ -6,7 +6,7 @@ from typing import Final
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from edgetrain.contracts import MaskedBytes
-from edgetrain.federated.masking.ring import SPARE, UInt64, numbers_in
+from edgetrain.federated.masking.ring import SPARE_BYTES, UInt64, view_elements
 
 SEED_BYTES: Final = 32
 AES_BLOCK: Final = 16
@@ -22,14 +22,14 @@ class Mask:
     def cover(self, numbers: UInt64, first: int, size: MaskedBytes) -> None:
         """Add the mask from number `first` on to `numbers`, in place."""
         for seed in self.added:
-            numbers += mask_of(seed, first, len(numbers), size)
+            numbers += expand_seed(seed, first, len(numbers), size)
         for seed in self.subtracted:
-            numbers -= mask_of(seed, first, len(numbers), size)
+            numbers -= expand_seed(seed, first, len(numbers), size)
 
 
-def mask_of(seed: bytes, first: int, count: int, size: MaskedBytes) -> UInt64:
-    """Return `count` numbers of the mask, from number `first` on, like `numbers_in`. The cipher's counter is the block's number."""
+def expand_seed(seed: bytes, first: int, count: int, size: MaskedBytes) -> UInt64:
+    """Return `count` pseudorandom elements from position `first` on, like `view_elements`. The cipher's counter is the block's number."""
     block, skipped = divmod(first * size, AES_BLOCK)
     cipher = Cipher(algorithms.AES(seed), modes.CTR(block.to_bytes(AES_BLOCK)))
-    stream = cipher.encryptor().update(bytes(skipped + count * size + SPARE))
-    return numbers_in(memoryview(stream)[skipped:], count, size)
+    stream = cipher.encryptor().update(bytes(skipped + count * size + SPARE_BYTES))
+    return view_elements(memoryview(stream)[skipped:], count, size)

@@ -12,8 +12,8 @@ from edgetrain.contracts import MaskedBytes
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.headers import ByteSource
 from edgetrain.federated.masking.checks import read_masked_header
-from edgetrain.federated.masking.formats import numbers_of
-from edgetrain.federated.masking.ring import SPARE, numbers_in, reduced, signed
+from edgetrain.federated.masking.formats import count_elements
+from edgetrain.federated.masking.ring import SPARE_BYTES, reduce_to_ring, sign_extend, view_elements
 from edgetrain.federated.sums.aggregation import (
     Float32,
     Read,
@@ -34,7 +34,7 @@ def open_masked(update: Update, rules: UpdateRules, size: MaskedBytes, *, has_se
     Raises:
         UpdateRefused: it is invalid.
     """
-    length = size * numbers_of(rules.specs, rules.statistics)
+    length = size * count_elements(rules.specs, rules.statistics)
     header = read_masked_header(update.source, length, client=update.client, has_seed=has_seed)
     if rules.admit is not None:
         rules.admit(header, update)
@@ -54,13 +54,15 @@ def sum_masked(
     """Write the sum of the updates with their masks to `sink`, as `sum_updates` does: raw little-endian int64, modulo 2^64."""
     look = partial(open_masked, rules=rules, size=size, has_seed=has_seed)
     opened, refused = open_updates(updates, rules.number_format, look, max(1, ahead))
-    numbers = numbers_of(rules.specs, rules.statistics)
-    with closing(read_ahead(_reads(opened, numbers, size), _floats(size * min(CHUNK, numbers)), ahead)) as parts:
+    numbers = count_elements(rules.specs, rules.statistics)
+    with closing(
+        read_ahead(_plan_reads(opened, numbers, size), _count_floats(size * min(CHUNK, numbers)), ahead)
+    ) as parts:
         for start, stop in chunks(numbers, CHUNK):
             total = np.zeros(stop - start, np.uint64)
             for _ in opened:
-                total += numbers_in(next(parts).data.cast("B"), len(total), size)
-            sink.write(reduced(total, size).astype("<u8", copy=False).data.cast("B"))
+                total += view_elements(next(parts).data.cast("B"), len(total), size)
+            sink.write(reduce_to_ring(total, size).astype("<u8", copy=False).data.cast("B"))
     examples = sum(entry.update.num_examples for entry in opened)
     return TileSum(
         weight=len(opened) if weighting == "uniform" else examples,
@@ -82,19 +84,19 @@ class MaskedUpdate:
         self.update.source.read_into(self.begin + first, into.data.cast("B")[:size])
 
 
-def _reads(opened: Sequence[MaskedUpdate], numbers: int, size: MaskedBytes) -> Iterator[Read]:
+def _plan_reads(opened: Sequence[MaskedUpdate], numbers: int, size: MaskedBytes) -> Iterator[Read]:
     """Yield each chunk of every update's elements, as `read_ahead` expects them: counted in units of four bytes."""
     for start, stop in chunks(numbers, CHUNK):
         wanted = size * (stop - start)
-        yield from ((partial(entry.read, wanted), size * start, _floats(wanted)) for entry in opened)
+        yield from ((partial(entry.read, wanted), size * start, _count_floats(wanted)) for entry in opened)
 
 
-def _floats(size: int) -> int:
-    """Return the number of four-byte units that hold this many bytes and the spare bytes of `numbers_in`."""
-    return ceil((size + SPARE) / 4)
+def _count_floats(size: int) -> int:
+    """Return the number of four-byte units that hold this many bytes and the spare bytes of `view_elements`."""
+    return ceil((size + SPARE_BYTES) / 4)
 
 
-class Unmasked:
+class UnmaskedSum:
     """Partial sums of masked updates, without their masks, as one partial sum: a `ByteSource`."""
 
     def __init__(self, partials: Sequence[ByteSource], masks: ByteSource | None, size: MaskedBytes) -> None:
@@ -117,11 +119,11 @@ class Unmasked:
             partial_sum.read_into(offset, addend.data.cast("B"))
             total += addend
         if self._masks is None:
-            signed(total, self._size)
+            sign_extend(total, self._size)
             return
-        masks = bytearray(self._size * len(total) + SPARE)
-        self._masks.read_into(self._size * (offset // 8), memoryview(masks)[:-SPARE])
-        masking = numbers_in(masks, len(total), self._size)
+        masks = bytearray(self._size * len(total) + SPARE_BYTES)
+        self._masks.read_into(self._size * (offset // 8), memoryview(masks)[:-SPARE_BYTES])
+        masking = view_elements(masks, len(total), self._size)
         for start, stop in chunks(len(total), BLOCK):
             total[start:stop] -= masking[start:stop]
-            signed(total[start:stop], self._size)
+            sign_extend(total[start:stop], self._size)

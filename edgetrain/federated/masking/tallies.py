@@ -3,15 +3,15 @@
 import numpy as np
 
 from edgetrain.contracts import Measuring, PeerSeeds, SiteTerms, Tally
-from edgetrain.federated.masking.drawing import Covered, draw_mask
+from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
 from edgetrain.federated.sums.tallies import BYTES, Int64, encoded
 
 
-def tally_for(numbers: Int64, terms: SiteTerms | Measuring, client: str, peers: PeerSeeds | None = None) -> Tally:
+def encode_tally(numbers: Int64, terms: SiteTerms | Measuring, client: str, peers: PeerSeeds | None = None) -> Tally:
     """Return the numbers as they leave the client: masked, if the work has masks. The same `peers` may cover only one tally."""
     if terms.masks is None:
         return encoded(numbers)
-    drawn = draw_mask(terms.masks, Covered("tally", terms.run_id, terms.round, client, BYTES), peers)
+    drawn = draw_mask(terms.masks, MaskTarget("tally", terms.run_id, terms.round, client, BYTES), peers)
     masked = numbers.astype(np.uint64)
     drawn.mask.cover(masked, 0, BYTES)
     return encoded(masked, drawn.seed, drawn.context)

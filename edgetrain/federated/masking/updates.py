@@ -11,9 +11,9 @@ from edgetrain.errors import UpdateOutOfBounds
 from edgetrain.federated import weights
 from edgetrain.federated.bounds import BLOCK
 from edgetrain.federated.masking.checks import CONTEXT, MASKED, SEED
-from edgetrain.federated.masking.drawing import Covered, draw_mask
-from edgetrain.federated.masking.formats import numbers_of
-from edgetrain.federated.masking.ring import Int64, bytes_of
+from edgetrain.federated.masking.drawing import MaskTarget, draw_mask
+from edgetrain.federated.masking.formats import count_elements
+from edgetrain.federated.masking.ring import Int64, pack_elements
 from edgetrain.federated.masking.streams import Mask
 from edgetrain.federated.sums.aggregation import MAGIC, MAGIC_BITS
 from edgetrain.federated.sums.large_numbers import split, unit_of
@@ -23,7 +23,7 @@ Delta = Mapping[str, npt.NDArray[np.float32]]
 ONE_EACH: Final = 1
 
 
-def masked_update(
+def mask_update(
     delta: Delta,
     spec: TaskSpec,
     number_format: NumberFormat,
@@ -38,14 +38,16 @@ def masked_update(
     """
     client, examples = metadata["client"], int(metadata["num_examples"])
     size, noise = number_format.masked_bytes or 8, number_format.masked_noise
-    drawn = draw_mask(masks, Covered("update", metadata["run_id"], int(metadata["round"]), client, size, noise), peers)
+    drawn = draw_mask(
+        masks, MaskTarget("update", metadata["run_id"], int(metadata["round"]), client, size, noise), peers
+    )
     weight = examples if masks.weighting == "examples" else ONE_EACH
-    numbers = masked_numbers(delta, spec, number_format, weight, drawn.mask, client=client)
+    numbers = quantize_and_mask(delta, spec, number_format, weight, drawn.mask, client=client)
     label = {name: value for name, value in ((SEED, drawn.seed), (CONTEXT, drawn.context)) if value is not None}
     return Pieces(weights.buffers({MASKED: numbers}, {**metadata, **label}))
 
 
-def masked_numbers(
+def quantize_and_mask(
     delta: Delta, spec: TaskSpec, number_format: NumberFormat, weight: int, mask: Mask, *, client: str = ""
 ) -> npt.NDArray[np.uint8]:
     """Return the integers of an update, with a mask, as bytes.
@@ -54,16 +56,16 @@ def masked_numbers(
         UpdateOutOfBounds: a statistic does not fit into the masked sum.
     """
     size = number_format.masked_bytes or 8
-    masked = np.empty(size * numbers_of(spec.weights, spec.statistics), np.uint8)
+    masked = np.empty(size * count_elements(spec.weights, spec.statistics), np.uint8)
     scale, unit = weight * 2.0**number_format.fraction_bits, unit_of(number_format)
-    most = 2.0 ** (8 * size - 1) / number_format.cohort_size
+    bound = 2.0 ** (8 * size - 1) / number_format.cohort_size
     first, wholes = 0, []
     for tensor in spec.weights:
         values = delta[tensor.name].reshape(-1)
         if tensor.name in spec.statistics:
             values = values.copy()  # `split` leaves the rests in it
             wholes.append(weight * split(values, unit))
-            if wholes[-1].size and np.abs(wholes[-1]).max() >= most:
+            if wholes[-1].size and np.abs(wholes[-1]).max() >= bound:
                 raise UpdateOutOfBounds(
                     f"{tensor.name} changed too much for a masked sum: expected data of a smaller range, or norm_statistics local",
                     client=client,
@@ -75,15 +77,15 @@ def masked_numbers(
             integers = numbers.view(np.int64)
             if size == 8:  # 6 bytes do not include these bits
                 integers -= MAGIC_BITS
-            _put(masked, integers, first + start, mask, size)
+            _write_masked(masked, integers, first + start, mask, size)
         first += tensor.size
     if wholes:
-        _put(masked, np.concatenate(wholes), first, mask, size)
+        _write_masked(masked, np.concatenate(wholes), first, mask, size)
     return masked
 
 
-def _put(masked: npt.NDArray[np.uint8], numbers: Int64, first: int, mask: Mask, size: MaskedBytes) -> None:
+def _write_masked(masked: npt.NDArray[np.uint8], numbers: Int64, first: int, mask: Mask, size: MaskedBytes) -> None:
     """Add the mask to `numbers`, in place, and write them from number `first` on."""
     total = numbers.view(np.uint64)
     mask.cover(total, first, size)
-    masked[size * first : size * (first + len(numbers))] = bytes_of(total, size)
+    masked[size * first : size * (first + len(numbers))] = pack_elements(total, size)

@@ -2,32 +2,34 @@
 
 from edgetrain import keys
 from edgetrain.contracts import Manifest
-from edgetrain.federated.privacy.conditions import conditions_of, example_words
+from edgetrain.federated.privacy.conditions import describe_example_epsilon, list_version_conditions
 
 
-def audience_of(manifest: Manifest) -> str | None:
+def describe_api_audience(manifest: Manifest) -> str | None:
     """Return who can query a promoted version and with which epsilon, if it comes from sites or from a private run."""
     is_detector = manifest.trainer_min_score is not None or any(
         file.name == keys.DETECTOR_FILE for file in manifest.files
     )
     scopes = "predict, detect" if is_detector else "predict"
     who = f"every signed-in person and every machine user with the scope {scopes} or admin"
-    return _disclosure(manifest, f"While it is live, {who} can query it.")
+    return _describe_disclosure(manifest, f"While it is live, {who} can query it.")
 
 
-def audience_on_devices(manifest: Manifest) -> str | None:
-    """Return the same for a version that is rolled out."""
-    return _disclosure(manifest, "Devices get the whole model: whoever has one can read its weights, and query it.")
+def describe_device_audience(manifest: Manifest) -> str | None:
+    """Return who gets the weights of a rolled-out version and with which epsilon, if it comes from sites or from a private run."""
+    return _describe_disclosure(
+        manifest, "Devices get the whole model: whoever has one can read its weights, and query it."
+    )
 
 
-def _disclosure(manifest: Manifest, audience: str) -> str | None:
-    lineage, conditions = manifest.lineage, conditions_of(manifest)
+def _describe_disclosure(manifest: Manifest, audience: str) -> str | None:
+    lineage, conditions = manifest.lineage, list_version_conditions(manifest)
     sites = str(lineage.get("sites", "")).replace(",", ", ")
     if not sites and not conditions:
         return None
     origin = f"was trained at the sites {sites}" if sites else "comes from a private run"
     if "example_epsilon" in lineage:
-        bound = f"It has {example_words(lineage['example_epsilon'], lineage['example_delta'])}, however often it is queried."
+        bound = f"It has {describe_example_epsilon(lineage['example_epsilon'], lineage['example_delta'])}, however often it is queried."
     elif "epsilon" in lineage:
         unit = "site" if sites else "client"
         bound = f"It has epsilon {lineage['epsilon']:.3g} per {unit} at delta {lineage['delta']:g}, however often it is queried."

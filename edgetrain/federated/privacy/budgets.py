@@ -5,7 +5,7 @@ from typing import Final
 
 from edgetrain.contracts import CheckIn, PrivacyBudget, RunShare, TaskOrigin, Uses
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
-from edgetrain.federated.privacy.accounting import epsilon_of
+from edgetrain.federated.privacy.accounting import compute_epsilon
 
 INSTEAD_OF_CENTRAL: Final = "a private federated run in place of central training, which has no privacy"
 
@@ -23,36 +23,36 @@ def refuse_without_privacy(budget: PrivacyBudget, expected: str = "privacy in th
         )
 
 
-def as_used(budget: PrivacyBudget, devices: Iterable[CheckIn], running: Collection[str] = ()) -> Uses:
-    """Return the uses as they are charged: the `running` runs with all that they have reserved, and the others as far as they came.
+def list_charged_uses(budget: PrivacyBudget, devices: Iterable[CheckIn], running: Collection[str] = ()) -> Uses:
+    """Return what counts against a budget: all reserved rounds of the `running` runs, and the completed rounds of the others.
 
     In the others, a device is charged for the rounds that it took part in. The uses are those of the device with the highest total.
     """
     past = [share for share in budget.runs if share.run_id not in running and share.clients in ("devices", "both")]
 
-    def counts(device: CheckIn) -> dict[str, int]:
+    def count_rounds(device: CheckIn) -> dict[str, int]:
         return {run_id: taken.count for run_id, taken in device.private_rounds.items()}
 
-    def cost(taken: dict[str, int]) -> float:
+    def compute_cost(taken: dict[str, int]) -> float:
         return sum(taken.get(share.run_id, 0) / share.noise_multiplier**2 for share in past)
 
-    most = max(map(counts, devices), key=cost, default={}) if past else {}
+    busiest = max(map(count_rounds, devices), key=compute_cost, default={}) if past else {}
 
-    def charged(share: RunShare) -> RunShare:
+    def charge(share: RunShare) -> RunShare:
         if share in past:
-            return share.model_copy(update={"device_rounds": most.get(share.run_id, 0)})
+            return share.model_copy(update={"device_rounds": busiest.get(share.run_id, 0)})
         if share.run_id not in running or share.reserved is None:
             return share
         measurements = share.measurements + (share.metric_noise is not None and share.reserved > share.rounds)
         return share.model_copy(update={"rounds": share.reserved, "measurements": measurements})
 
-    return Uses(runs=tuple(map(charged, budget.runs)), statistics=budget.statistics)
+    return Uses(runs=tuple(map(charge, budget.runs)), statistics=budget.statistics)
 
 
-def with_run(
+def charge_run(
     budget: PrivacyBudget, share: RunShare, devices: Collection[CheckIn], running: Collection[str]
 ) -> PrivacyBudget:
-    """Return the budget with a run's rounds until now, and with room for those that it has reserved.
+    """Return the budget with a run's completed rounds charged, and with room for those that it has reserved.
 
     Runs that are not `running` lose their room, and have to reserve it again if they are resumed.
 
@@ -70,10 +70,10 @@ def with_run(
     return changed
 
 
-def with_program(
+def charge_program(
     budget: PrivacyBudget, program_id: str, origin: TaskOrigin, devices: Collection[CheckIn], running: Collection[str]
 ) -> PrivacyBudget:
-    """Return the budget after a program with this origin was given to clients.
+    """Return the budget after a program was given to clients, with the noisy statistics in its task charged once.
 
     Raises:
         InvalidRunInput: it has values from the clients' data, and these have a budget.
@@ -99,12 +99,13 @@ def _check_room(
     what: str,
     remedy: str,
 ) -> None:
+    """Raise `PrivacyBudgetSpent` if the `changed` budget exceeds its epsilon. `what` and `remedy` are for the message."""
     if (
         budget.epsilon is None
-        or (wanted := epsilon_of(as_used(changed, devices, running), budget.delta)) <= budget.epsilon
+        or (wanted := compute_epsilon(list_charged_uses(changed, devices, running), budget.delta)) <= budget.epsilon
     ):
         return
-    spent = epsilon_of(as_used(budget, devices), budget.delta)
+    spent = compute_epsilon(list_charged_uses(budget, devices), budget.delta)
     others = [run.run_id for run in budget.runs if run in changed.runs and run.reserved is not None]
     reserved = f", and more is reserved for {', '.join(others)}" if others else ""
     raise PrivacyBudgetSpent(

@@ -5,9 +5,13 @@ settings. The norm C moves towards the median of the updates' norms. With b of n
 
     C <- C exp(-0.2 (s - 0.5)),   s = 0.5 + (b - n / 2 + N(0, t^2)) / m
 
-The count needs noise, too, and uses a part of the round's budget: with z for both, the sum gets (z^-2 - t^-2)^(-1/2). Theorem 1 has 2 t
-in place of t, for a client that is absent. Here its update is zeros, which is below the norm, so that b changes by 1. Runs that an
-`earlier` version began keep the paper's noise.
+The count is a Gaussian mechanism, which shares the round's noise multiplier z: the sum gets (z^-2 - t^-2)^(-1/2).
+
+- Neighbouring relation: one client's update is replaced by zeros, as in `private_sums`.
+- Sensitivity: 1, because zeros are below any norm. Theorem 1 has 1/2, for an absent client; runs that an `earlier` version began keep that.
+- Sampling: that of the round.
+- Accountant: `accounting`, for which count and sum together are one mechanism with the noise multiplier z.
+- Test: `test_the_noise_of_sum_and_count_together_hides_an_update_against_zeros`.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -24,12 +28,12 @@ from edgetrain.federated.privacy.noise import discrete_gaussian
 
 Float32 = npt.NDArray[np.float32]
 #: The share of updates that should be below the norm, and the norm's learning rate.
-TARGET_SHARE, RATE = 0.5, 0.2
+TARGET_QUANTILE, LEARNING_RATE = 0.5, 0.2
 #: Bounds of the norm, whatever the noise.
-LEAST_NORM, MOST_NORM = 1e-4, 1e4
+MIN_CLIP_NORM, MAX_CLIP_NORM = 1e-4, 1e4
 #: An update that is too long is scaled to slightly less than the norm, so that rounding does not exceed it. One below both was not scaled.
-SCALED: Final = 1 - 2.0**-20
-SHORT: Final = 1 - 2.0**-16
+CLIPPED_FRACTION: Final = 1 - 2.0**-20
+UNCLIPPED_FRACTION: Final = 1 - 2.0**-16
 #: Counts are integers in this fraction of a client, so that their noise is fine enough.
 COUNT_STEPS: Final = 2**20
 EXACT: Final = Context(prec=50)
@@ -40,7 +44,7 @@ def clip(delta: Mapping[str, Float32], order: Iterable[str], norm: float) -> dic
     length = norm_of(delta[name] for name in order)
     if length <= norm or not isfinite(length):  # non-finite updates are refused, not repaired
         return dict(delta)
-    scale = SCALED * norm / length
+    scale = CLIPPED_FRACTION * norm / length
     return {
         name: np.multiply(part, scale, dtype=np.float64, out=np.empty(part.shape, np.float32))
         for name, part in delta.items()
@@ -51,19 +55,19 @@ def count_unclipped(run_input: RunInput, cohort: Cohort, norms: Collection[float
     """Return how many updates were below the clip norm, or None if the run does not need the number."""
     if cohort.privacy is None or run_input.privacy is None or run_input.privacy.clip_norm != ADAPTIVE:
         return None
-    return sum(norm < SHORT * cohort.privacy.clip_norm for norm in norms)
+    return sum(norm < UNCLIPPED_FRACTION * cohort.privacy.clip_norm for norm in norms)
 
 
-def noise_of_sum(settings: PrivacySettings, privacy: RoundPrivacy, *, earlier: bool = False) -> float:
-    """Return the noise multiplier that remains for the sum of the updates."""
+def compute_sum_noise(settings: PrivacySettings, privacy: RoundPrivacy, *, earlier: bool = False) -> float:
+    """Return the noise multiplier for the sum of the updates. It is larger than the round's if an adaptive clip norm takes a part."""
     noise = privacy.noise_multiplier
     if settings.clip_norm != ADAPTIVE:
         return noise
-    of_count = _noise_of_count(privacy, earlier=earlier) * (2 if earlier else 1)
-    return 1 / sqrt(1 / (noise * noise) - 1 / (of_count * of_count))
+    count_noise = _choose_count_noise(privacy, earlier=earlier) * (2 if earlier else 1)
+    return 1 / sqrt(1 / (noise * noise) - 1 / (count_noise * count_noise))
 
 
-def next_clip_norm(
+def adapt_clip_norm(
     settings: PrivacySettings,
     privacy: RoundPrivacy,
     unclipped: int,
@@ -76,13 +80,13 @@ def next_clip_norm(
     if settings.clip_norm != ADAPTIVE:
         return privacy.clip_norm
     steps = (2 * unclipped - clients) * COUNT_STEPS  # twice the count, in which a client has 1 or -1
-    steps += int(discrete_gaussian(seed, 0, 1, 2 * _noise_of_count(privacy, earlier=earlier) * COUNT_STEPS)[0])
-    share = TARGET_SHARE + steps / (2 * COUNT_STEPS * privacy.expected_clients)
+    steps += int(discrete_gaussian(seed, 0, 1, 2 * _choose_count_noise(privacy, earlier=earlier) * COUNT_STEPS)[0])
+    share = TARGET_QUANTILE + steps / (2 * COUNT_STEPS * privacy.expected_clients)
     # Decimals are rounded identically on every machine; math.exp is not.
-    norm = privacy.clip_norm * float(EXACT.exp(Decimal(-RATE * (share - TARGET_SHARE))))
-    return min(max(norm, LEAST_NORM), MOST_NORM)
+    norm = privacy.clip_norm * float(EXACT.exp(Decimal(-LEARNING_RATE * (share - TARGET_QUANTILE))))
+    return min(max(norm, MIN_CLIP_NORM), MAX_CLIP_NORM)
 
 
-def _noise_of_count(privacy: RoundPrivacy, *, earlier: bool) -> float:
-    """Return t: a twentieth of the expected clients, as in the paper, or with few clients a value that leaves three quarters to sums."""
+def _choose_count_noise(privacy: RoundPrivacy, *, earlier: bool) -> float:
+    """Return the deviation t of the count's noise: the paper's twentieth of the expected clients, but at least twice the multiplier."""
     return max(privacy.expected_clients / 20, privacy.noise_multiplier * (1 if earlier else 2))

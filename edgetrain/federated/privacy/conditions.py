@@ -14,13 +14,13 @@ from edgetrain.contracts import (
     RunRecord,
 )
 from edgetrain.contracts.metrics import METRICS_DEVIATION
-from edgetrain.federated.privacy.example_origins import uses_of_version
+from edgetrain.federated.privacy.example_origins import read_example_uses
 from edgetrain.federated.privacy.origins import (
     MAY_DEFINE_A_TASK,
-    as_published,
+    drop_unmeasured_metrics,
     has_clients_classes,
     has_public_test,
-    privacy_of,
+    read_version_privacy,
 )
 
 METRICS: Final = {
@@ -51,19 +51,19 @@ DECLARED: Final = PrivacyCondition(
 )
 
 
-def example_words(epsilon: float | None, delta: float, *, is_declared: bool = False) -> str:
+def describe_example_epsilon(epsilon: float | None, delta: float, *, is_declared: bool = False) -> str:
     """Describe an epsilon per example."""
     if epsilon is None:
         return "no epsilon per example"
     return f"epsilon {epsilon:.3g} per example at delta {delta:g}" + f", {AS_DECLARED}" * is_declared
 
 
-def words_of(loss: PrivacyLoss) -> str:
-    """Describe both epsilons."""
+def describe_privacy_loss(loss: PrivacyLoss) -> str:
+    """Describe an epsilon per client, with that against an observer who knows the cohorts."""
     return f"epsilon {loss.epsilon:.3g} at delta {loss.delta:g} ({loss.cohort_epsilon:.3g} for those who know who was drawn)"
 
 
-def _of_base(unprotected: str | None) -> PrivacyCondition:
+def _assess_base(unprotected: str | None) -> PrivacyCondition:
     if unprotected:
         return PrivacyCondition(name="base", state="broken", why=f"The model has no epsilon: {unprotected}.")
     return PrivacyCondition(
@@ -71,21 +71,21 @@ def _of_base(unprotected: str | None) -> PrivacyCondition:
     )
 
 
-def _of_examples(uses: ExampleUses, *, has_noise: bool, is_declared: bool) -> tuple[PrivacyCondition, ...]:
+def _list_example_conditions(uses: ExampleUses, *, has_noise: bool, is_declared: bool) -> tuple[PrivacyCondition, ...]:
     return (
         PrivacyCondition(name="task", state="holds", why=EXAMPLE_TASK),
         PrivacyCondition(name="metrics", state="holds", why=NOISY_METRICS if has_noise else EXAMPLE_METRICS),
-        _of_base(uses.unprotected),
+        _assess_base(uses.unprotected),
         PrivacyCondition(name="counts", state="holds", why=EXAMPLE_COUNTS),
         *[DECLARED] * is_declared,
     )
 
 
-def _of_origins(origins: RunOrigins) -> tuple[PrivacyCondition, ...]:
+def _list_client_conditions(origins: RunOrigins) -> tuple[PrivacyCondition, ...]:
     return (
         PrivacyCondition(name="task", state="holds", why=TASK[origins.task]),
         PrivacyCondition(name="metrics", state="holds", why=METRICS[origins.metrics]),
-        _of_base(origins.unprotected),
+        _assess_base(origins.unprotected),
         PrivacyCondition(
             name="counts",
             state="holds",
@@ -94,7 +94,7 @@ def _of_origins(origins: RunOrigins) -> tuple[PrivacyCondition, ...]:
     )
 
 
-def _of_earlier(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
+def _list_legacy_conditions(index: DataIndex | None, base_version: int | None) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of an epsilon that an earlier version of Edgetrain has recorded. `index` is that of the data, if known."""
     task = PrivacyCondition(
         name="task", state="unknown", why="Its classes, means and variances may come from the clients' data."
@@ -115,28 +115,30 @@ def _of_earlier(index: DataIndex | None, base_version: int | None) -> tuple[Priv
     return task, metrics, base, PrivacyCondition(name="counts", state="broken", why=why)
 
 
-def conditions_of(manifest: Manifest, index: DataIndex | None = None) -> tuple[PrivacyCondition, ...]:
+def list_version_conditions(manifest: Manifest, index: DataIndex | None = None) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a version's epsilon; none if its run was not private."""
-    if (uses := uses_of_version(manifest)) is not None:
-        return _of_examples(uses, has_noise=METRICS_DEVIATION in manifest.lineage, is_declared=manifest.has_trainer)
-    if (privacy := privacy_of(manifest)) is not None:
-        return _of_origins(privacy.origins)
-    return _of_earlier(index, manifest.lineage.get("base_version")) if "epsilon" in manifest.lineage else ()
+    if (uses := read_example_uses(manifest)) is not None:
+        return _list_example_conditions(
+            uses, has_noise=METRICS_DEVIATION in manifest.lineage, is_declared=manifest.has_trainer
+        )
+    if (privacy := read_version_privacy(manifest)) is not None:
+        return _list_client_conditions(privacy.origins)
+    return _list_legacy_conditions(index, manifest.lineage.get("base_version")) if "epsilon" in manifest.lineage else ()
 
 
-def conditions_of_run(
+def list_run_conditions(
     run: RunRecord, model: ModelPrivacy | None, index: DataIndex | None
 ) -> tuple[PrivacyCondition, ...]:
     """Return the conditions of a private run's epsilon. `model` is that of any of its rounds, and `index` that of its data, if known."""
     if run.example_uses is not None:
         has_noise = bool(run.site_needs and run.site_needs.noisy)
-        return _of_examples(run.example_uses, has_noise=has_noise, is_declared=run.trainer is not None)
+        return _list_example_conditions(run.example_uses, has_noise=has_noise, is_declared=run.trainer is not None)
     if run.origins is None:
-        return _of_earlier(index, run.input.base_version)
-    return _of_origins(run.origins if model is None else as_published(run.origins, model.share))
+        return _list_legacy_conditions(index, run.input.base_version)
+    return _list_client_conditions(run.origins if model is None else drop_unmeasured_metrics(run.origins, model.share))
 
 
-def remarks_on(conditions: Iterable[PrivacyCondition]) -> list[str]:
+def list_caveats(conditions: Iterable[PrivacyCondition]) -> list[str]:
     """Return the reasons of the conditions that a user would not expect."""
     usual = (TASK["public"], METRICS["public"], EXAMPLE_TASK)
     return [

@@ -17,13 +17,13 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import PrivacyBudgetSpent
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
-from edgetrain.federated.privacy.origins import OF_CLIENTS, task_origin
+from edgetrain.federated.privacy.origins import CLIENT_DATA_ENTRIES, determine_task_origin
 
 #: The entry of a version's lineage that has its `ExampleUses`.
 EXAMPLE_USES: Final = "example_uses"
 
 
-def earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
+def collect_earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | None) -> ExampleUses:
     """Return the uses of the examples that a run's task and its base version bring along.
 
     A task's statistics have noise that hides whether a client has data. One example can change a client's part in them from one extreme to
@@ -32,7 +32,7 @@ def earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | Non
     Raises:
         InvalidRunInput: the task has values from the clients' data as they are.
     """
-    share, earlier = task_origin(index, program).share, _inherited(base)
+    share, earlier = determine_task_origin(index, program).share, _inherit_uses(base)
     if share is None or any(use.id == share.release for use in earlier.uses):
         return earlier
     noise = min(share.noise_multiplier / 2, MOST_EXAMPLE_NOISE)
@@ -42,30 +42,30 @@ def earlier_uses(index: DataIndex, program: ProgramPointer, base: Manifest | Non
     return earlier.including(ExampleUse(id=share.release, privacy=once, steps=1))
 
 
-def uses_of_version(manifest: Manifest) -> ExampleUses | None:
+def read_example_uses(manifest: Manifest) -> ExampleUses | None:
     """Return the uses that a version depends on, or None if its run had no `example_privacy`."""
     entry = manifest.lineage.get(EXAMPLE_USES)
     return None if entry is None else ExampleUses.model_validate(entry)
 
 
-def use_of(run_id: str, client: ClientSettings, rounds: int) -> ExampleUse:
-    """Return a run's own use in this many rounds. Each counts, whether or not the example's client has trained in it."""
+def make_example_use(run_id: str, client: ClientSettings, rounds: int) -> ExampleUse:
+    """Return a run's steps of DP-SGD in this many rounds. Each round counts, whether or not the example's client has trained in it."""
     assert client.example_privacy is not None, "the run protects examples"  # noqa: S101
     assert client.steps is not None, "such settings have steps"  # noqa: S101
     return ExampleUse(id=run_id, privacy=client.example_privacy, steps=rounds * client.steps)
 
 
-def epsilon_of_uses(uses: ExampleUses, delta: float) -> float | None:
+def compute_example_epsilon(uses: ExampleUses, delta: float) -> float | None:
     """Return the epsilon per example of all these uses together, or None if there is none."""
     return None if uses.unprotected else compute_tight_epsilon(((use.privacy, use.steps) for use in uses.uses), delta)
 
 
-def example_epsilon_after(run: RunRecord, rounds: int) -> float | None:
+def compute_run_example_epsilon(run: RunRecord, rounds: int) -> float | None:
     """Return the epsilon per example of a run's model after this many rounds, or None if it has none."""
     settings, earlier = run.input.example_privacy, run.example_uses
     if settings is None or earlier is None:
         return None
-    return epsilon_of_uses(earlier.including(use_of(run.run_id, run.client, rounds)), settings.delta)
+    return compute_example_epsilon(earlier.including(make_example_use(run.run_id, run.client, rounds)), settings.delta)
 
 
 def check_example_epsilon(run: RunRecord, rounds: int) -> None:
@@ -77,7 +77,7 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
     settings = run.input.example_privacy
     if settings is None or settings.epsilon is None or rounds <= run.input.rounds:
         return
-    use = use_of(run.run_id, run.client, rounds)
+    use = make_example_use(run.run_id, run.client, rounds)
     epsilon = compute_tight_epsilon([(use.privacy, use.steps)], settings.delta)
     if epsilon > settings.epsilon:
         raise PrivacyBudgetSpent(
@@ -86,22 +86,22 @@ def check_example_epsilon(run: RunRecord, rounds: int) -> None:
         )
 
 
-def example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int) -> dict[str, Any]:
+def add_example_lineage(lineage: Mapping[str, Any], run: RunRecord, rounds: int) -> dict[str, Any]:
     """Return a version's lineage. With `example_privacy` it gets its epsilon, and loses the data's id, which is a checksum of them."""
     settings, earlier = run.input.example_privacy, run.example_uses
     if settings is None or earlier is None:
         return dict(lineage)
-    uses = earlier.including(use_of(run.run_id, run.client, rounds))
-    epsilon = epsilon_of_uses(uses, settings.delta)
+    uses = earlier.including(make_example_use(run.run_id, run.client, rounds))
+    epsilon = compute_example_epsilon(uses, settings.delta)
     return {
-        **{name: value for name, value in lineage.items() if name not in OF_CLIENTS},
+        **{name: value for name, value in lineage.items() if name not in CLIENT_DATA_ENTRIES},
         **({} if epsilon is None else {"example_epsilon": epsilon, "example_delta": settings.delta}),
         EXAMPLE_USES: uses.model_dump(mode="json"),
     }
 
 
-def _inherited(base: Manifest | None) -> ExampleUses:
+def _inherit_uses(base: Manifest | None) -> ExampleUses:
     if base is None or base.lineage.get("architecture") == "pretrained":
         return ExampleUses()
     why = f"it descends from version {base.version}, which was trained without example_privacy"
-    return uses_of_version(base) or ExampleUses(unprotected=why)
+    return read_example_uses(base) or ExampleUses(unprotected=why)

@@ -7,7 +7,7 @@ from edgetrain.errors import InvalidRunInput
 from edgetrain.federated.privacy.examples import calibrate_example_noise
 
 
-def with_example_privacy(client: ClientSettings, run_input: RunInput, spec: TaskSpec) -> ClientSettings:
+def apply_example_privacy(client: ClientSettings, run_input: RunInput, spec: TaskSpec) -> ClientSettings:
     """Return the settings of a run's clients with its `example_privacy`, if it has any: with a number of steps, and their noise.
 
     Raises:
@@ -20,7 +20,7 @@ def with_example_privacy(client: ClientSettings, run_input: RunInput, spec: Task
         )
     if wanted is None:
         return client
-    steps = private_steps(client, wanted.sampling_rate)
+    steps = count_private_steps(client, wanted.sampling_rate)
     if steps > limits.MAX_CLIENT_STEPS:
         raise InvalidRunInput(
             f"example_privacy.sampling_rate is {wanted.sampling_rate:g}, which makes {steps:,} steps in a round: expected at most "
@@ -36,17 +36,17 @@ def with_example_privacy(client: ClientSettings, run_input: RunInput, spec: Task
         raise InvalidRunInput(f"example_privacy.{error}; expected a larger one, or fewer steps") from error
     privacy = ExamplePrivacy(clip_norm=wanted.clip_norm, noise_multiplier=noise, sampling_rate=wanted.sampling_rate)
     client = client.model_copy(update={"steps": steps, "example_privacy": privacy})
-    if (reason := uncovered(spec, client)) is not None:
+    if (reason := find_dp_sgd_obstacle(spec, client)) is not None:
         raise InvalidRunInput(reason)
     return client
 
 
-def private_steps(client: ClientSettings, sampling_rate: float) -> int:
+def count_private_steps(client: ClientSettings, sampling_rate: float) -> int:
     """Return the steps of a round by DP-SGD. An epoch is as many steps as draw each example once on average."""
     return client.steps or round(client.epochs / sampling_rate)
 
 
-def uncovered(spec: TaskSpec, settings: ClientSettings) -> str | None:
+def find_dp_sgd_obstacle(spec: TaskSpec, settings: ClientSettings) -> str | None:
     """Return a sentence about what would escape the noise of the settings' `example_privacy`, or None if nothing would."""
     if settings.example_privacy is None:
         return None
@@ -54,10 +54,10 @@ def uncovered(spec: TaskSpec, settings: ClientSettings) -> str | None:
         return settings.without_steps
     if settings.strategy is not None and settings.strategy.trainings > 1:
         return "example_privacy accounts for one training in a round: expected a strategy that trains once"
-    return uncovered_task(spec)
+    return find_task_obstacle(spec)
 
 
-def uncovered_task(spec: TaskSpec) -> str | None:
+def find_task_obstacle(spec: TaskSpec) -> str | None:
     """Return a sentence about what in a task would escape the noise of any `example_privacy`, or None if nothing would."""
     if spec.trainer is not None and DP_SGD not in spec.trainer.takes:
         return (

@@ -17,7 +17,7 @@ from typing import Final
 
 from edgetrain.contracts import LEAST_EXAMPLE_NOISE, MOST_EXAMPLE_NOISE, ExamplePrivacy
 from edgetrain.federated.privacy.fourier_accountant import StepCounts, tighten_epsilon
-from edgetrain.federated.privacy.gaussian import epsilon_at
+from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.federated.privacy.subsampled_gaussian import compute_log_moment
 
 #: Kinds of steps, each with their number.
@@ -55,7 +55,7 @@ def compute_tight_epsilon(releases: Releases, delta: float) -> float:
     if not 0 < bound <= MAX_TIGHTENED:
         return bound
     if all(rate == 1 for _, rate in steps):
-        return min(bound, epsilon_at(sum(count / noise**2 for (noise, _), count in steps.items()), delta))
+        return min(bound, compute_gaussian_epsilon(sum(count / noise**2 for (noise, _), count in steps.items()), delta))
     return tighten_epsilon(steps, delta, bound, RDP_ORDERS[_convert_to_epsilons(steps, delta).index(bound)])
 
 

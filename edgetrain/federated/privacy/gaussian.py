@@ -1,7 +1,7 @@
-"""Epsilon of Gaussian noise without sampling, exactly and with the standard library alone.
+"""Account exactly for the Gaussian mechanism without sampling. This module needs only the standard library.
 
-Releases with the noise multipliers z_i are together one release with z^-2 = sum(z_i^-2), its *cost* (Dong, Roth, Su: "Gaussian
-Differential Privacy", 2022). That also holds if each is chosen after the earlier ones, as long as the total stays below a limit that
+Releases with the noise multipliers z_i are together one release with z^-2 = sum(z_i^-2), its *cost*. That is mu^2 in mu-GDP (Dong,
+Roth, Su: "Gaussian Differential Privacy", 2022). It also holds if each release is chosen after the earlier ones, within a limit that
 was fixed before (Smith, Thakurta: "Fully Adaptive Composition for Gaussian Differential Privacy", 2022). Delta is that of Balle and
 Wang, "Improving the Gaussian Mechanism for Differential Privacy" (ICML 2018), theorem 8.
 """
@@ -11,32 +11,33 @@ from math import erfc, exp, log, sqrt
 from typing import Final
 
 #: Halvings of an interval, after which its ends are neighbouring floats.
-HALVINGS: Final = 64
+BISECTION_STEPS: Final = 64
 
 
-def epsilon_at(cost: float, delta: float) -> float:
-    """Return the epsilon of releases with this total cost."""
-    if not cost or _delta(cost, 0.0) <= delta:
+def compute_gaussian_epsilon(cost: float, delta: float) -> float:
+    """Return the epsilon of composed Gaussian mechanisms. `cost` is the sum of their 1 / noise_multiplier^2."""
+    if not cost or _compute_delta(cost, 0.0) <= delta:
         return 0.0
-    return _least(lambda epsilon: _delta(cost, epsilon) <= delta)
+    return _find_minimum(lambda epsilon: _compute_delta(cost, epsilon) <= delta)
 
 
-def noise_at(epsilon: float, delta: float) -> float:
+def calibrate_gaussian_noise(epsilon: float, delta: float) -> float:
     """Return the smallest noise multiplier with which one release stays within `epsilon`."""
-    return _least(lambda noise: _delta(noise**-2, epsilon) <= delta)
+    return _find_minimum(lambda noise: _compute_delta(noise**-2, epsilon) <= delta)
 
 
-def _delta(cost: float, epsilon: float) -> float:
-    shift = sqrt(cost)
-    below, above = (erfc((epsilon / shift + side * shift / 2) / sqrt(2)) / 2 for side in (-1, 1))
+def _compute_delta(cost: float, epsilon: float) -> float:
+    mu = sqrt(cost)
+    below, above = (erfc((epsilon / mu + side * mu / 2) / sqrt(2)) / 2 for side in (-1, 1))
     return below - exp(epsilon + log(above)) if above else below
 
 
-def _least(is_enough: Callable[[float], bool]) -> float:
+def _find_minimum(is_enough: Callable[[float], bool]) -> float:
+    """Return the smallest positive number that is enough, by doubling and bisection."""
     low, high = 0.0, 1.0
     while not is_enough(high):
         low, high = high, 2 * high
-    for _ in range(HALVINGS):
+    for _ in range(BISECTION_STEPS):
         middle = (low + high) / 2
         low, high = (low, middle) if is_enough(middle) else (middle, high)
     return high

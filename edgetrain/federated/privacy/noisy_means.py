@@ -1,4 +1,11 @@
-"""Means over clients with Gaussian noise: a metric on their test sets, or the statistics of their columns."""
+"""The Gaussian mechanism for means over clients: a metric on their test sets, or the statistics of their columns.
+
+- Neighbouring relation: one client has data, or has none.
+- Sensitivity: sqrt(groups (numbers + 1)) in L2, because a client adds a number from -1 to 1 to each sum and to each group's count.
+- Sampling: none is counted.
+- Accountant: `accounting`, as one round with the sampling probability 1.
+- Test: `test_a_mean_with_noise_has_the_noise_of_its_multiplier`.
+"""
 
 import secrets
 from math import sqrt
@@ -14,7 +21,7 @@ Float64 = npt.NDArray[np.float64]
 STEPS: Final = 2**20
 
 
-def noisy_means(values: Float64, noise_multiplier: float) -> Float64:
+def compute_noisy_means(values: Float64, noise_multiplier: float) -> Float64:
     """Return the means [groups, numbers] of the clients' `values` [clients, groups, numbers], which are clipped to 0 to 1.
 
     A client whose numbers of a group are not all finite has no part in this group, so the number of clients in it gets noise, too. Each
@@ -24,11 +31,11 @@ def noisy_means(values: Float64, noise_multiplier: float) -> Float64:
     has = np.isfinite(values).all(2, keepdims=True)
     centred = 2 * np.where(has, values, 0.5).clip(0, 1) - 1
     sums = np.rint(np.concatenate([centred, has], 2) * STEPS).astype(np.int64).sum(0)
-    sigma = deviation_of(noise_multiplier, groups, numbers) * STEPS
+    sigma = compute_mean_noise(noise_multiplier, groups, numbers) * STEPS
     noisy = (sums + discrete_gaussian(secrets.token_bytes(32), 0, sums.size, sigma).reshape(sums.shape)) / STEPS
     return np.asarray((0.5 + noisy[:, :-1] / np.maximum(noisy[:, -1:], 1) / 2).clip(0, 1), np.float64)
 
 
-def deviation_of(noise_multiplier: float, groups: int, numbers: int) -> float:
-    """Return the standard deviation of the noise on each sum, in clients."""
+def compute_mean_noise(noise_multiplier: float, groups: int, numbers: int) -> float:
+    """Return the standard deviation of the noise on each sum: the multiplier times the sensitivity, in units of one client."""
     return noise_multiplier * sqrt(groups * (numbers + 1))

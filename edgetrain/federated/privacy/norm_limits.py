@@ -1,4 +1,4 @@
-"""The largest norm that a round accepts, and the noise that hides it. This module does not import NumPy."""
+"""The sensitivity of a round's sum: the largest norm that it accepts, and the noise that hides it. This module does not import NumPy."""
 
 from math import sqrt
 from typing import Final
@@ -6,16 +6,19 @@ from typing import Final
 from edgetrain.contracts import Cohort, NumberFormat, RunInput
 
 #: The adaptive clip norm of the first round.
-FIRST_NORM: Final = 0.1
+INITIAL_CLIP_NORM: Final = 0.1
 
 
-def norm_limit(run_input: RunInput, cohort: Cohort) -> float | None:
-    """Return the bound on an update's norm that the reader can check, or None if clients add noise."""
+def get_norm_limit(run_input: RunInput, cohort: Cohort) -> float | None:
+    """Return the largest norm of an update that the aggregator accepts, or None. An update with its own noise exceeds the clip norm."""
     if cohort.privacy is None or cohort.privacy.where == "client":
         return run_input.max_update_norm
     return min(cohort.privacy.clip_norm, run_input.max_update_norm or cohort.privacy.clip_norm)
 
 
-def sigma_of(clip_norm: float, noise_multiplier: float, number_format: NumberFormat, parameters: int) -> float:
-    """Return the standard deviation of the noise on each number of a sum, in the sum's steps."""
-    return noise_multiplier * (clip_norm * 2.0**number_format.fraction_bits + sqrt(parameters) / 2)
+def compute_noise_deviation(
+    clip_norm: float, noise_multiplier: float, number_format: NumberFormat, parameters: int
+) -> float:
+    """Return the standard deviation of the noise on each element of a sum, in fixed-point steps: the multiplier times the sensitivity."""
+    sensitivity = clip_norm * 2.0**number_format.fraction_bits + sqrt(parameters) / 2  # with the rounding
+    return noise_multiplier * sensitivity

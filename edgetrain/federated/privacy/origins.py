@@ -39,9 +39,9 @@ PUBLISHED: Final = frozenset(
     | {CLIENT_MEANS, TRAINER_MIN_SCORE}  # which is the default in a private run
 )
 #: Entries of a lineage that are measured on the test set, and that a private run has only if that is public.
-OF_PUBLIC_TEST: Final = frozenset({QUALITY, ASSESSMENT})
+PUBLIC_TEST_ENTRIES: Final = frozenset({QUALITY, ASSESSMENT})
 #: Entries of a lineage that come from the clients' data, and that a private run leaves out.
-OF_CLIENTS: Final = frozenset({"dataset_id"})
+CLIENT_DATA_ENTRIES: Final = frozenset({"dataset_id"})
 #: Kinds of data from which earlier versions took a task's classes or columns, without recording whether they did.
 MAY_DEFINE_A_TASK: Final = frozenset({"csv", "pictures", "arrays"})
 #: The entry of a data set's source which says that the user named its classes.
@@ -62,12 +62,12 @@ def has_clients_classes(index: DataIndex) -> bool:
     )
 
 
-def measured_clients(origins: RunOrigins | None, clients: int) -> int:
+def count_measured_clients(origins: RunOrigins | None, clients: int) -> int:
     """Return the number of clients on whose test sets a metric with noise is wanted."""
     return min(clients, limits.MAX_EVALUATION_CLIENTS) if origins is not None and origins.metrics == "noise" else 0
 
 
-def origins_of(
+def determine_origins(
     run_input: RunInput, index: DataIndex, program: ProgramPointer, spec: TaskSpec, base: Manifest | None
 ) -> RunOrigins:
     """Return the origins of what a private run will publish.
@@ -75,23 +75,23 @@ def origins_of(
     Raises:
         InvalidRunInput: something would come from the clients' data as they are, and cannot be left out. The message has the remedy.
     """
-    task = task_origin(index, program)
-    earlier, unprotected = _inherited(base)
+    task = determine_task_origin(index, program)
+    earlier, unprotected = _inherit_uses(base)
     return RunOrigins(
         task="public" if task.share is None else "noise",
-        metrics=_metrics_origin(run_input, index, spec),
+        metrics=_determine_metrics_origin(run_input, index, spec),
         earlier=earlier if task.share is None else earlier.including(task.share),
         unprotected=unprotected,
     )
 
 
-def as_published(origins: RunOrigins, share: RunShare) -> RunOrigins:
-    """Return the origins of a run with this share: without a metric if there were too few clients for its noise."""
+def drop_unmeasured_metrics(origins: RunOrigins, share: RunShare) -> RunOrigins:
+    """Return a run's origins, without metrics if its `share` has none because there were too few clients for their noise."""
     is_left_out = origins.metrics == "noise" and share.metric_noise is None
     return origins.model_copy(update={"metrics": None}) if is_left_out else origins
 
 
-def redacted_lineage(
+def redact_lineage(
     lineage: Mapping[str, Any], files: Iterable[str], origins: RunOrigins, model: ModelPrivacy
 ) -> dict[str, Any]:
     """Return the lineage of a private run's version with these files: with its epsilons, and without what these do not cover.
@@ -99,23 +99,25 @@ def redacted_lineage(
     Raises:
         DataInvalid: a file or an entry has no origin.
     """
-    published = PUBLISHED | (OF_PUBLIC_TEST if origins.metrics == "public" else frozenset())
-    if unknown := {*lineage, *files} - published - OF_CLIENTS:
+    published = PUBLISHED | (PUBLIC_TEST_ENTRIES if origins.metrics == "public" else frozenset())
+    if unknown := {*lineage, *files} - published - CLIENT_DATA_ENTRIES:
         raise DataInvalid(f"{min(unknown)} has no known origin, so a private run cannot publish it")
     return {
         **{name: value for name, value in lineage.items() if name in published},
         **({} if model.loss is None else model.loss.model_dump()),
-        PRIVACY: VersionPrivacy(origins=as_published(origins, model.share), share=model.share).model_dump(mode="json"),
+        PRIVACY: VersionPrivacy(origins=drop_unmeasured_metrics(origins, model.share), share=model.share).model_dump(
+            mode="json"
+        ),
     }
 
 
-def privacy_of(manifest: Manifest) -> VersionPrivacy | None:
+def read_version_privacy(manifest: Manifest) -> VersionPrivacy | None:
     """Return what a version's epsilon is made of. None: its run was not private, or an earlier version of Edgetrain began it."""
     entry = manifest.lineage.get(PRIVACY)
     return None if entry is None else VersionPrivacy.model_validate(entry)
 
 
-def task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
+def determine_task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
     """Return the origin of the values in a task.
 
     Raises:
@@ -145,7 +147,9 @@ def task_origin(index: DataIndex, program: ProgramPointer) -> TaskOrigin:
     return program.origin or TaskOrigin(kind="public")
 
 
-def _metrics_origin(run_input: RunInput, index: DataIndex, spec: TaskSpec) -> Literal["public", "noise"] | None:
+def _determine_metrics_origin(
+    run_input: RunInput, index: DataIndex, spec: TaskSpec
+) -> Literal["public", "noise"] | None:
     max_error = None if run_input.privacy is None else run_input.privacy.max_error
     is_public = has_public_test(index)
     needs_bound = not is_public and bool(spec.metrics) and metric_of(spec.metrics[0]).is_error
@@ -175,11 +179,11 @@ def is_from_0_to_1(metric: str) -> bool:
     return is_score or metric_of(metric).is_share
 
 
-def _inherited(base: Manifest | None) -> tuple[Uses, str | None]:
+def _inherit_uses(base: Manifest | None) -> tuple[Uses, str | None]:
     """Return the uses of the data that a base version brings along, and why a model from it has no epsilon, if it has none."""
     if base is None or base.lineage.get("architecture") == "pretrained":
         return Uses(), None
-    privacy = privacy_of(base)
+    privacy = read_version_privacy(base)
     if privacy is not None:
         return privacy.uses, privacy.origins.unprotected
     if "epsilon" in base.lineage:

@@ -3,8 +3,8 @@
 from edgetrain.contracts import ClientSettings, ExampleUses, PrivacySettings, RunInput, RunShare, Uses
 from edgetrain.contracts.estimates import ExamplePrivacyPlan, PrivacyPlan
 from edgetrain.errors import InvalidRunInput, UsageError
-from edgetrain.federated.privacy.accounting import loss_of, noise_multiplier_of, planned_share
-from edgetrain.federated.privacy.example_origins import epsilon_of_uses, use_of
+from edgetrain.federated.privacy.accounting import compute_privacy_loss, get_noise_multiplier, plan_share
+from edgetrain.federated.privacy.example_origins import compute_example_epsilon, make_example_use
 
 
 def check_delta(settings: PrivacySettings, clients: int) -> None:
@@ -33,33 +33,33 @@ def plan_privacy(wanted: RunInput, clients: int) -> PrivacyPlan:
         raise UsageError(f"clients_per_round is {wanted.functions}: expected at most {clients}, all clients")
     check_delta(settings, clients)
     try:
-        share = planned_share("planned", wanted, clients)
+        share = plan_share("planned", wanted, clients)
     except ValueError as error:
         raise UsageError(f"{error}; expected a larger one, or fewer rounds") from error
-    return plan_of_share(wanted, share, clients, Uses())
+    return make_privacy_plan(wanted, share, clients, Uses())
 
 
-def plan_of_share(wanted: RunInput, share: RunShare, clients: int, earlier: Uses, measured: int = 0) -> PrivacyPlan:
+def make_privacy_plan(wanted: RunInput, share: RunShare, clients: int, earlier: Uses, measured: int = 0) -> PrivacyPlan:
     """Return the plan of a private run with this share, after the `earlier` uses. A metric with noise is a mean of `measured` clients."""
     assert wanted.privacy is not None, "the run is private"  # noqa: S101
     return PrivacyPlan(
         clients=clients,
         clients_per_round=wanted.clients_per_round,
         rounds=wanted.rounds,
-        noise_multiplier=noise_multiplier_of(wanted, share),
-        **loss_of(earlier.including(share), wanted.privacy.delta).model_dump(),
+        noise_multiplier=get_noise_multiplier(wanted, share),
+        **compute_privacy_loss(earlier.including(share), wanted.privacy.delta).model_dump(),
         metric_deviation=None if share.metric_noise is None else share.metric_noise / measured,
     )
 
 
 def plan_example_privacy(client: ClientSettings, rounds: int, earlier: ExampleUses, delta: float) -> ExamplePrivacyPlan:
     """Return the privacy loss per example and the noise of this many rounds with these settings, after the `earlier` uses."""
-    use = use_of("planned", client, rounds)
+    use = make_example_use("planned", client, rounds)
     return ExamplePrivacyPlan(
         steps=use.steps // rounds,
         sampling_rate=use.privacy.sampling_rate,
         noise_multiplier=use.privacy.noise_multiplier,
-        epsilon=epsilon_of_uses(earlier.including(use), delta),
+        epsilon=compute_example_epsilon(earlier.including(use), delta),
         delta=delta,
         unprotected=earlier.unprotected,
     )

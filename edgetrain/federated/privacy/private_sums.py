@@ -1,7 +1,14 @@
-"""The noise of a private round: an additional partial sum, which `edgetrain.federated.next_model` adds to the others.
+"""The Gaussian mechanism of a private round (DP-FedAvg; McMahan et al. 2018), with discrete noise on fixed-point sums.
 
-Sums are integers in units of 2^-f (docs/adr/0003), and so is the noise. A client's contribution has a norm of at most clip_norm 2^f, and
-rounding adds at most half a step to each of d numbers, so that the standard deviation is noise_multiplier (clip_norm 2^f + sqrt(d) / 2).
+The aggregator's noise is one more partial sum, which `edgetrain.federated.next_model` adds to the others. With secure aggregation the
+mask keeper adds the same noise (`edgetrain.federated.masking.keeper`). With `where="client"`, each client adds its own.
+
+- Neighbouring relation: one client's update is replaced by zeros. If clients add the noise, it is replaced by any other update.
+- Sensitivity: clip_norm 2^f + sqrt(d) / 2 in L2, because sums are integers in units of 2^-f (docs/adr/0003), and rounding adds at most
+  half a unit to each of d elements. Twice that if clients add the noise.
+- Sampling: Poisson and secret for imported clients. None is counted for sites and devices, or if clients add the noise.
+- Accountant: `accounting`; in an owner's own ledger, `gaussian`.
+- Test: `test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number`, `test_published_bounds_are_met_by_closer_ones`.
 """
 
 import hmac
@@ -14,15 +21,15 @@ import numpy.typing as npt
 from edgetrain.contracts import ClientPrivacy, NumberFormat, TensorSpec
 from edgetrain.federated.privacy.clipping import clip
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.federated.sums.large_numbers import places
 
 Float32 = npt.NDArray[np.float32]
 #: Numbers that get their noise at once.
-AT_ONCE: Final = 1 << 20
+NOISE_CHUNK: Final = 1 << 20
 
 
-def seed_of(secret: bytes, purpose: str, round_number: int) -> bytes:
+def derive_seed(secret: bytes, purpose: str, round_number: int) -> bytes:
     """Return the seed for one purpose in one round. It reveals nothing about the other seeds."""
     return hmac.digest(secret, f"{purpose}/{round_number}".encode(), "sha256")
 
@@ -43,7 +50,7 @@ class Noise:
         buffer[:] = noise.astype("<i8", copy=False).data.cast("B")
 
 
-def protect(
+def privatize_update(
     delta: Mapping[str, Float32],
     specs: Sequence[TensorSpec],
     kept: Collection[str],
@@ -55,18 +62,20 @@ def protect(
     clipped = clip(delta, [spec.name for spec in specs], privacy.clip_norm)
     if privacy.noise_multiplier is None:
         return clipped
-    step, most = 2.0**-number_format.fraction_bits, np.float32(number_format.max_abs_delta)
-    sigma = sigma_of(privacy.clip_norm, privacy.noise_multiplier, number_format, sum(spec.size for spec in specs))
+    step, bound = 2.0**-number_format.fraction_bits, np.float32(number_format.max_abs_delta)
+    sigma = compute_noise_deviation(
+        privacy.clip_norm, privacy.noise_multiplier, number_format, sum(spec.size for spec in specs)
+    )
     first = 0
     for spec in specs:
         if spec.name not in kept:
             values = clipped[spec.name].reshape(-1)
             noisy = values.copy() if clipped[spec.name] is delta[spec.name] else values
-            for start in range(0, spec.size, AT_ONCE):
-                stop = min(start + AT_ONCE, spec.size)
+            for start in range(0, spec.size, NOISE_CHUNK):
+                stop = min(start + NOISE_CHUNK, spec.size)
                 noise = discrete_gaussian(seed, first + start, stop - start, sigma)
                 sums = np.rint(values[start:stop].astype(np.float64) / step) + noise
-                noisy[start:stop] = (sums * step).astype(np.float32).clip(-most, most)
+                noisy[start:stop] = (sums * step).astype(np.float32).clip(-bound, bound)
             clipped[spec.name] = noisy.reshape(spec.shape)
         first += spec.size
     return clipped

@@ -1,4 +1,13 @@
-"""What a site's budget per example pays for besides training, and what a run may take of it. This module does not import NumPy."""
+"""Divide a site's budget per example between DP-SGD and noisy metrics. This module does not import NumPy.
+
+A noisy metric is the Gaussian mechanism on the counts of right and wrong answers (`edgetrain.runtime.metrics.noisy_tallies`).
+
+- Neighbouring relation: a site's test set with one example added or removed; one person, if the policy names a person column.
+- Sensitivity: 1, because an example is in one of the two counts.
+- Sampling: none.
+- Accountant: the Renyi filter of `examples`, as one step of DP-SGD with the sampling rate 1.
+- Test: `tests/unit/site/test_budgets.py`.
+"""
 
 from collections.abc import Sequence
 from functools import lru_cache
@@ -23,14 +32,14 @@ RUNS: Final = 2
 Steps = Sequence[tuple[ExamplePrivacy, int]]
 
 
-def metrics_noise(policy: SitePolicy, task: str) -> float | None:
+def get_metrics_noise(policy: SitePolicy, task: str) -> float | None:
     """Return the standard deviation of the noise in each count that a site shares for a task; None if it shares no such counts."""
     if policy.max_example_epsilon is None or "noisy_metrics" not in policy.tasks[task].shares:
         return None
-    return _metrics_noise(policy.max_example_epsilon, policy.delta)
+    return _calibrate_metrics_noise(policy.max_example_epsilon, policy.delta)
 
 
-def noisy_metric(spec: TaskSpec) -> str | None:
+def find_noisy_metric(spec: TaskSpec) -> str | None:
     """Return the task's name for the share of examples that get the right class, or None. Only this metric is measured with noise."""
     if spec.kind != "classification" or spec.steps or spec.trainer is not None:
         return None
@@ -38,20 +47,20 @@ def noisy_metric(spec: TaskSpec) -> str | None:
     return next((name for name in known if SHORT_METRICS.get(name, name) in ACCURACIES), None)
 
 
-def measurement(noise: float | None, spec: TaskSpec) -> Steps:
-    """Return what it costs to measure a model with this noise: one example changes one count by 1, as in a step on all examples."""
-    if noise is None or noisy_metric(spec) is None:
+def list_measurement_steps(noise: float | None, spec: TaskSpec) -> Steps:
+    """Return the steps of DP-SGD that cost as much as one noisy measurement of a model; none if the task has no such metric."""
+    if noise is None or find_noisy_metric(spec) is None:
         return ()
     return ((ExamplePrivacy(clip_norm=1, noise_multiplier=noise, sampling_rate=1), 1),)
 
 
-def epsilon_after(budget: DeclaredBudget, more: Steps = ()) -> float:
+def compute_site_epsilon(budget: DeclaredBudget, more: Steps = ()) -> float:
     """Return the epsilon that a site will have spent after these steps."""
     return compute_rdp_epsilon([*budget.spent, *more], budget.delta)
 
 
-def default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float, steps: int) -> float | None:
-    """Return the noise with which a run's steps take half of what its `measuring` leaves of a budget; None if it leaves nothing."""
+def calibrate_default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float, steps: int) -> float | None:
+    """Return the noise multiplier with which a run takes half of the budget that remains after `measuring`; None if none remains."""
     try:
         return calibrate_example_noise(
             budget.epsilon, budget.delta, sampling_rate, RUNS * steps, [*budget.spent, *measuring]
@@ -61,7 +70,7 @@ def default_noise(budget: DeclaredBudget, measuring: Steps, sampling_rate: float
 
 
 @lru_cache(maxsize=8)
-def _metrics_noise(epsilon: float, delta: float) -> float:
+def _calibrate_metrics_noise(epsilon: float, delta: float) -> float:
     try:
         return calibrate_example_noise(epsilon, delta, 1, MEASUREMENTS)
     except ValueError:  # a measurement then takes more than its part of so small a budget

@@ -13,31 +13,31 @@ SITES, SITE_COUNT = "sites", "site_count"
 NAMED: Final = re.compile(r"was trained at the sites [^.]*")
 
 
-def public_lineage(lineage: Mapping[str, Any]) -> dict[str, Any]:
+def anonymize_lineage(lineage: Mapping[str, Any]) -> dict[str, Any]:
     """Return a lineage with the number of its sites in place of their names."""
     others = {name: value for name, value in lineage.items() if name != SITES}
     return others | ({SITE_COUNT: len(lineage[SITES].split(","))} if SITES in lineage else {})
 
 
-def public_manifest(stored: bytes) -> bytes:
+def anonymize_manifest(stored: bytes) -> bytes:
     """Return a stored manifest without the names of sites. Stored signatures cover the result, so its bytes must never change."""
     manifest = json.loads(stored)
     if SITES not in manifest["lineage"]:
         return stored
-    return json.dumps(manifest | {"lineage": public_lineage(manifest["lineage"])}, separators=(",", ":")).encode()
+    return json.dumps(manifest | {"lineage": anonymize_lineage(manifest["lineage"])}, separators=(",", ":")).encode()
 
 
-def signature_file(stored: bytes, offered: bytes) -> str:
+def choose_signature_file(stored: bytes, offered: bytes) -> str:
     """Return the name of the file with the signature of the manifest that devices are `offered` in place of the `stored` one."""
     return keys.SIGNATURE_FILE if offered == stored else keys.PUBLIC_SIGNATURE_FILE
 
 
-def public_audience(sentences: str | None) -> str | None:
+def anonymize_audience(sentences: str | None) -> str | None:
     """Return the sentences about a version's audience without the names of sites."""
     return sentences and NAMED.sub("was trained at sites", sentences)
 
 
-def public_reason(why: str | None, sites: Collection[str]) -> str | None:
+def anonymize_reason(why: str | None, sites: Collection[str]) -> str | None:
     """Return why a round has no metrics, or a general sentence if that names one of its sites."""
     is_naming = why is not None and not set(re.findall(r"[\w-]+", why)).isdisjoint(sites)
     return "the sites' tallies have no sum; the run's report says why" if is_naming else why

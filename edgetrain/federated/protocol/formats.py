@@ -124,10 +124,10 @@ class Masked:
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
         """See `UpdateFormat`."""
         # Imported late: functions without secure aggregation lack `cryptography`.
-        from edgetrain.federated.masking.updates import masked_update
+        from edgetrain.federated.masking.updates import mask_update
 
         form, metadata = assignment.terms.number_format, assignment.metadata(examples)
-        return masked_update(delta, spec, form, self.masks, metadata, assignment.peers)
+        return mask_update(delta, spec, form, self.masks, metadata, assignment.peers)
 
     def max_size(self, model_bytes: int) -> int:
         """See `UpdateFormat`. A statistic's four bytes become two integers."""

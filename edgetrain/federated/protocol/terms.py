@@ -1,7 +1,7 @@
 """The terms of a round, from its run and its cohort."""
 
 from edgetrain.contracts import Cohort, RoundTerms, RunRecord
-from edgetrain.federated.privacy.norm_limits import norm_limit
+from edgetrain.federated.privacy.norm_limits import get_norm_limit
 from edgetrain.federated.schedules import client_rate
 
 
@@ -15,7 +15,7 @@ def terms_of(run: RunRecord, cohort: Cohort) -> RoundTerms:
         settings=run.client.model_copy(update={"learning_rate": client_rate(run, cohort), "schedule": None}),
         number_format=cohort.number_format,
         max_examples=min(given.max_device_examples, given.max_examples),
-        max_update_norm=norm_limit(given, cohort),
+        max_update_norm=get_norm_limit(given, cohort),
         norm_statistics=given.norm_statistics,
         privacy=None if cohort.privacy is None else cohort.privacy.of_clients,
         masks=run.masks,

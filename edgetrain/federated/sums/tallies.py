@@ -13,7 +13,7 @@ from edgetrain.contracts import Masks, Measuring, PeerMasks, SeedsQuestion, Site
 from edgetrain.contracts.privacy.masks import too_few_masked
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.masking.asking import MaskKeeper
-from edgetrain.federated.masking.checks import discord_in
+from edgetrain.federated.masking.checks import find_context_mismatch
 
 Int64 = npt.NDArray[np.int64]
 Uint64 = npt.NDArray[np.uint64]
@@ -83,7 +83,7 @@ def _uncancelled(tallies: Mapping[str, Tally], terms: SiteTerms) -> str | None:
     """Return why the masks of peers do not cancel in the sum of these tallies, or None if they do."""
     if missing := [site for site in terms.sites if site not in tallies]:
         return f"the sites mask against each other, so a sum needs all their tallies, and there is none of {', '.join(missing)}"
-    return discord_in({site: tally.context for site, tally in tallies.items()})
+    return find_context_mismatch({site: tally.context for site, tally in tallies.items()})
 
 
 def _masks(keeper: MaskKeeper, terms: SiteTerms | Measuring, seeds: dict[str, str], size: int) -> Uint64 | None:

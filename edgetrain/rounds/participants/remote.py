@@ -20,7 +20,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.trainers import contents_of
 from edgetrain.errors import ObjectNotFound, TransientError
 from edgetrain.federated import invitations
-from edgetrain.federated.masking.formats import format_of
+from edgetrain.federated.masking.formats import choose_round_format
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.participants.base import Collected, at_once, judged
 from edgetrain.rounds.shared import RoundStores, read_spec
@@ -107,7 +107,12 @@ def _read_cohort(stores: RoundStores, run: RunRecord, number: int, now: float) -
         return read_record(stores.runs, keys.cohort(run.run_id, number), Cohort)
     base = ModelPointer(key=keys.global_model(run.run_id, 0), sha256=run.initial_sha256)
     return Cohort(
-        run_id=run.run_id, round=number, clients=(), base=base, number_format=format_of(run, (), None), started_at=now
+        run_id=run.run_id,
+        round=number,
+        clients=(),
+        base=base,
+        number_format=choose_round_format(run, (), None),
+        started_at=now,
     )
 
 

@@ -20,7 +20,7 @@ from edgetrain.contracts import (
 from edgetrain.contracts.records import is_remote
 from edgetrain.errors import DataInvalid, ObjectNotFound
 from edgetrain.federated import sampling
-from edgetrain.federated.masking.formats import format_of
+from edgetrain.federated.masking.formats import choose_round_format
 from edgetrain.rounds.close_round import entry_of
 from edgetrain.rounds.verification.findings import Findings
 from edgetrain.stores.base import ObjectStore, parse_record
@@ -142,7 +142,7 @@ class Records:
         expected: dict[str, Any] = {
             "run_id": run.run_id,
             "round": number,
-            "number_format": format_of(run, cohort.clients, cohort.privacy),
+            "number_format": choose_round_format(run, cohort.clients, cohort.privacy),
         }
         if base is not None:
             expected["base"] = base

@@ -14,7 +14,7 @@ import numpy.typing as npt
 
 from edgetrain.contracts import TaskSpec
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.federated.privacy.site_budgets import noisy_metric
+from edgetrain.federated.privacy.site_budgets import find_noisy_metric
 from edgetrain.runtime.metrics.tallies import EXAMPLES, MOST_EXAMPLES, ROWS, Tally, mean_in, tally_size, with_sum
 from edgetrain.runtime.program import TrainingProgram
 
@@ -48,18 +48,18 @@ def noisy_tally_of(
         counts += discrete_gaussian(secrets.token_bytes(32), 0, 2, noise)
     tally = np.zeros(tally_size(spec), np.int64)
     tally[EXAMPLES], tally[ROWS] = counts.sum(), -math.ceil(noise**2 * FRACTION) * UNIT
-    return with_sum(spec, tally, noisy_metric(spec) or "", int(counts[0]))
+    return with_sum(spec, tally, find_noisy_metric(spec) or "", int(counts[0]))
 
 
 def has_noise(spec: TaskSpec, tally: Tally) -> bool:
     """Return whether a tally has noise, or a sum has a tally with noise. Without its noisy sites, such a sum has no rows."""
     is_marked = tally[ROWS] < 0 or (tally[ROWS] == 0 and tally[EXAMPLES] > 0)
-    return noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MOST_EXAMPLES
+    return find_noisy_metric(spec) is not None and bool(is_marked) and abs(int(tally[EXAMPLES])) <= MOST_EXAMPLES
 
 
 def noisy_accuracy_of(spec: TaskSpec, total: Tally) -> NoisyAccuracy | None:
     """Return the accuracy of a sum that has noise; None if it has no examples or no number."""
-    name, examples = noisy_metric(spec) or "", int(total[EXAMPLES])
+    name, examples = find_noisy_metric(spec) or "", int(total[EXAMPLES])
     if examples < 1 or not math.isfinite(share := mean_in(spec, total, name, examples)):
         return None
     share, variance = min(max(share, 0.0), 1.0), -(int(total[ROWS]) // UNIT) / FRACTION

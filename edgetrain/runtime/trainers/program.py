@@ -15,7 +15,7 @@ from edgetrain.contracts import SAMPLE_WEIGHT, ClientSettings, TaskSpec
 from edgetrain.contracts.trainers import DP_SGD, EXAMPLES, TrainerSpec
 from edgetrain.contracts.tunable import TRAIN_METRICS, convert_values
 from edgetrain.errors import DataFileInvalid, DataInvalid, EdgetrainError, ProgramInvalid, TaskInvalid, TrainingFailed
-from edgetrain.federated.privacy.example_settings import uncovered
+from edgetrain.federated.privacy.example_settings import find_dp_sgd_obstacle
 from edgetrain.runtime.optimizers import Optimizer
 from edgetrain.runtime.own_data import Inputs, OwnData, Reader, Reading, as_array
 from edgetrain.runtime.program import Outcome, TrainingProgram
@@ -101,7 +101,7 @@ class TrainerProgram:
         """
         if optimizer is not None:
             raise DataInvalid(f"task {self.spec.task!r} has a trainer, which cannot share moments")
-        if (reason := uncovered(self.spec, settings)) is not None:
+        if (reason := find_dp_sgd_obstacle(self.spec, settings)) is not None:
             raise DataInvalid(reason)
         takes, arguments = self._trainer.takes, self._arguments(base, x, y)
         if SAMPLE_WEIGHT in y and SAMPLE_WEIGHT not in takes:

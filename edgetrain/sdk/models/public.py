@@ -203,7 +203,7 @@ class Models:
         The result's `comparison` is with the version that was live. If that is better, `confirm` is called first, and may raise to keep it.
         """
         from edgetrain.detection.baselines import worse_than_constant
-        from edgetrain.federated.privacy.audience import audience_of
+        from edgetrain.federated.privacy.audience import describe_api_audience
         from edgetrain.judging.comparison import warn_about
         from edgetrain.prediction.interfaces import served_interface
         from edgetrain.prediction.sample_requests import format_curl
@@ -232,7 +232,7 @@ class Models:
         live = find_live(models, manifest, read_served_pointer(models, manifest.task))
         comparison = self._compare(manifest, live, confirm)
         done = serving.promote(promotions, session.endpoints, manifest, models, session.reporter.note)
-        audience, warning = audience_of(manifest), warn_about(manifest, comparison)
+        audience, warning = describe_api_audience(manifest), warn_about(manifest, comparison)
         interface = served_interface(served_description(models, manifest.task, done.version), done.version, models.get)
         for remark in filter(None, (audience, warning)):
             session.reporter.note(remark)

@@ -8,7 +8,7 @@ from edgetrain import keys
 from edgetrain.contracts import DataIndex, FileEntry, Manifest, ServedPointer
 from edgetrain.contracts.detectors import PRETRAINED_TASK
 from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
-from edgetrain.federated.privacy.conditions import conditions_of
+from edgetrain.federated.privacy.conditions import list_version_conditions
 from edgetrain.prediction.versions import with_onnx
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.models.documents import ModelVersion, VerifiedFile
@@ -62,7 +62,7 @@ def describe_model(federation: Federation, manifest: Manifest) -> ModelVersion:
     pointer = read_served_pointer(federation.models, manifest.task)
     is_live = pointer is not None and pointer.version == manifest.version
     whole = with_onnx(manifest, federation.models.get)
-    return ModelVersion.of(whole, conditions_of(manifest, index)).model_copy(update={"is_live": is_live})
+    return ModelVersion.of(whole, list_version_conditions(manifest, index)).model_copy(update={"is_live": is_live})
 
 
 def download_model(federation: Federation, manifest: Manifest, folder: Path) -> Path:

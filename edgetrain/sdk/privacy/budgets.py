@@ -11,9 +11,9 @@ from edgetrain.contracts import (
     RunShare,
     TrainingRecord,
 )
-from edgetrain.federated.privacy.accounting import epsilon_of, loss_of
-from edgetrain.federated.privacy.budgets import as_used
-from edgetrain.federated.privacy.gaussian import epsilon_at
+from edgetrain.federated.privacy.accounting import compute_epsilon, compute_privacy_loss
+from edgetrain.federated.privacy.budgets import list_charged_uses
+from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.sdk.cloud.outputs import read_outputs, require
@@ -64,13 +64,15 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
     running = running_runs(federation.state_table, budget, federation.executions.describe)
 
     def alone(share: RunShare) -> PrivacyLoss:
-        return loss_of(as_used(PrivacyBudget(task=budget.task, runs=(share,)), devices), budget.delta)
+        return compute_privacy_loss(
+            list_charged_uses(PrivacyBudget(task=budget.task, runs=(share,)), devices), budget.delta
+        )
 
     return PrivacyDocument(
         task=budget.task,
         budget=budget.epsilon,
-        **loss_of(as_used(budget, devices), budget.delta).model_dump(),
-        reserved_epsilon=epsilon_of(as_used(budget, devices, running), budget.delta),
+        **compute_privacy_loss(list_charged_uses(budget, devices), budget.delta).model_dump(),
+        reserved_epsilon=compute_epsilon(list_charged_uses(budget, devices, running), budget.delta),
         runs=tuple(
             PrivateRun(
                 **share.model_dump(include={"run_id", "rounds", "noise_multiplier", "sampling_probability"}),
@@ -81,7 +83,9 @@ def _document(federation: Federation, budget: PrivacyBudget) -> PrivacyDocument:
             for share in budget.runs
         ),
         statistics=tuple(
-            PrivateStatistics(**share.model_dump(), epsilon=epsilon_at(share.noise_multiplier**-2, budget.delta))
+            PrivateStatistics(
+                **share.model_dump(), epsilon=compute_gaussian_epsilon(share.noise_multiplier**-2, budget.delta)
+            )
             for share in budget.statistics
         ),
         without_privacy=tuple(_without_privacy(federation, budget)),

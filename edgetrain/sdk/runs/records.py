@@ -16,8 +16,8 @@ from edgetrain.contracts import (
     TaskSpec,
 )
 from edgetrain.errors import EdgetrainError, RunFailed, UsageError
-from edgetrain.federated.privacy.conditions import conditions_of_run
-from edgetrain.federated.privacy.example_origins import example_epsilon_after
+from edgetrain.federated.privacy.conditions import list_run_conditions
+from edgetrain.federated.privacy.example_origins import compute_run_example_epsilon
 from edgetrain.federated.schedules import client_rate, server_rate
 from edgetrain.history.reading import read_evaluation, read_quality
 from edgetrain.history.rounds import FinishedRound, RunHistory, read_rounds
@@ -166,12 +166,12 @@ def read_run(federation: Federation, run_id: str) -> RunDocument:
 
 def _conditions(federation: Federation, run: RunRecord) -> tuple[PrivacyCondition, ...]:
     if run.example_uses is not None:
-        return conditions_of_run(run, None, None)
+        return list_run_conditions(run, None, None)
     if run.input.privacy is None:
         return ()
     first = find_record(federation.runs, keys.round_privacy(run.run_id, 1), ReservedRound)
     index = None if run.origins else find_record(federation.data, run.index_key, DataIndex)
-    return conditions_of_run(run, None if first is None else first.privacy.model, index)
+    return list_run_conditions(run, None if first is None else first.privacy.model, index)
 
 
 def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> RoundDocument:
@@ -207,7 +207,7 @@ def round_document(run: RunRecord, cohort: Cohort, finished: FinishedRound) -> R
         devices_wanted=0 if run.input.sites else run.input.device_goal or run.input.devices,
         epsilon=summary.epsilon,
         privacy_loss=None if summary.model_privacy is None else summary.model_privacy.loss,
-        example_epsilon=example_epsilon_after(run, summary.number),
+        example_epsilon=compute_run_example_epsilon(run, summary.number),
     )
 
 

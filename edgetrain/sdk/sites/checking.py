@@ -9,9 +9,9 @@ from edgetrain.contracts.trainers import contents_of
 from edgetrain.contracts.tunable import describe_tunable
 from edgetrain.datasets.one_client import ClientExamples, described_task
 from edgetrain.errors import DataFileInvalid, SiteInvalid, WorkRefused
-from edgetrain.federated.privacy.example_settings import uncovered_task
-from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, metrics_noise, noisy_metric
-from edgetrain.owner.data import check_own_settings, folder_of, read_by_trainer, read_examples
+from edgetrain.federated.privacy.example_settings import find_task_obstacle
+from edgetrain.federated.privacy.site_budgets import MEASUREMENTS, find_noisy_metric, get_metrics_noise
+from edgetrain.owner.data import check_own_settings, open_owner_folder, read_by_trainer, read_examples
 from edgetrain.owner.rules import check_own_order, check_sizes
 from edgetrain.runtime.trainers.code import Code
 from edgetrain.runtime.trainers.program import TrainerProgram
@@ -171,7 +171,7 @@ def _description(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tupl
             raise
         if spec.reads_own_data:
             return None, ["No statistics can leave: they are only about tables, and these files cannot be read as such"]
-        has_tables = folder_of(folder, rules.read, "site").format(described_task(spec)) == "csv"
+        has_tables = open_owner_folder(folder, rules.read, "site").format(described_task(spec)) == "csv"
         return None, [f"No statistics can leave: {as_placed(str(error), {folder: rules})}"] * has_tables
     notes = [
         f"The column {name} is not described, because {why}. If it identifies nobody, list it in describe_anyway"
@@ -210,7 +210,7 @@ def _leaves(policy: SitePolicy, task: str, spec: TaskSpec | None, *, has_own_ord
     sentences = {
         "metrics": f"counts and sums about a model's answers on the test set, {masked}",
         "noisy_metrics": f"the numbers of right and wrong answers of a run's last model on the test set, with noise of ± "
-        f"{metrics_noise(policy, task) or 0:.1f}, {masked}; {MEASUREMENTS} such answers would spend the whole budget",
+        f"{get_metrics_noise(policy, task) or 0:.1f}, {masked}; {MEASUREMENTS} such answers would spend the whole budget",
         "own_metrics": "a model's metrics on the test set, under the site's name",
         "statistics": f"the names and kinds of columns, and categories of at least {rules.min_group} {counted}; "
         f"their counts and sums {masked}",
@@ -238,9 +238,9 @@ def _warnings(policy: SitePolicy, rules: TaskPolicy, spec: TaskSpec | None) -> I
     uncovered = [share for share in rules.shares if share != "noisy_metrics" or policy.max_epsilon]
     if uncovered and (policy.max_epsilon or policy.max_example_epsilon):
         yield f"The privacy budget does not cover what shares allows: {', '.join(uncovered)}"
-    if spec is not None and "noisy_metrics" in rules.shares and noisy_metric(spec) is None:
+    if spec is not None and "noisy_metrics" in rules.shares and find_noisy_metric(spec) is None:
         yield "No metrics will be shared: noisy_metrics are for tasks that measure the accuracy of one class for each example"
-    if spec is not None and policy.max_example_epsilon is not None and (lack := uncovered_task(spec)) is not None:
+    if spec is not None and policy.max_example_epsilon is not None and (lack := find_task_obstacle(spec)) is not None:
         yield f"All training will be refused: {lack}"
     elif spec is not None and policy.max_example_epsilon is not None and spec.trainer is not None:
         yield (

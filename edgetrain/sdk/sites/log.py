@@ -4,7 +4,7 @@ import itertools
 
 from edgetrain.contracts import AuditedWork, AuditRecord, SiteNotes, SitePolicy, TaskSpec
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
-from edgetrain.federated.privacy.gaussian import epsilon_at
+from edgetrain.federated.privacy.gaussian import compute_gaussian_epsilon
 from edgetrain.owner import layout
 from edgetrain.owner.audit import AuditLog
 from edgetrain.sdk.sites.documents import LogEntry, SiteLogDocument
@@ -22,7 +22,7 @@ def read_log(store: ObjectStore, policy: SitePolicy, last: int | None) -> SiteLo
         site=policy.name or "",
         is_paused=store.find(layout.PAUSED) is not None,
         example_epsilon=compute_rdp_epsilon(spent.example_steps, policy.delta) if spent.example_steps else None,
-        epsilon=epsilon_at(spent.cost, policy.delta) if spent.cost else None,
+        epsilon=compute_gaussian_epsilon(spent.cost, policy.delta) if spent.cost else None,
         has_noisy_metrics=any("noisy_metrics" in rules.shares for rules in policy.tasks.values()),
         has_trainers=any(rules.trainers for rules in policy.tasks.values()),
         delta=policy.delta,

@@ -12,8 +12,8 @@ from edgetrain.contracts import SitePolicy, TaskPolicy, TaskSpec
 from edgetrain.datasets.one_client import ClientExamples, described_task, for_the_owner
 from edgetrain.datasets.tabular.source import TableSource
 from edgetrain.datasets.train_test_split import contents_of
-from edgetrain.owner.data import as_setting, folder_of
-from edgetrain.owner.drawing import least_batch
+from edgetrain.owner.data import format_as_setting, open_owner_folder
+from edgetrain.owner.drawing import get_min_batch_size
 from edgetrain.runtime.own_data import OwnData, as_array
 from edgetrain.site import identifiers
 from edgetrain.tables.cells import distinct, text_of
@@ -55,7 +55,7 @@ def notes_on_people(
         yield from _about_equal_inputs(examples)
     if epsilon is None and rules.order == "seed":
         yield 'With order = "seed" the operator chooses each batch, and two runs show it single rows: remove it, except for tests'
-    elif epsilon is None and spec is not None and least_batch(rules, spec) < rules.min_group:
+    elif epsilon is None and spec is not None and get_min_batch_size(rules, spec) < rules.min_group:
         yield f"The task trains on batches of {spec.client.batch_size}, so an update may show a group below min_group"
 
 
@@ -88,8 +88,8 @@ def _about_equal_inputs(examples: ClientExamples) -> Iterator[str]:
 
 def _likely_ids(folder: Path, rules: TaskPolicy, spec: TaskSpec | None) -> tuple[str, int] | None:
     """Return the column with the most values among those that look like ids and repeat, and the most rows of one id."""
-    with for_the_owner(as_setting):
-        opened = folder_of(folder, rules.read, "site")
+    with for_the_owner(format_as_setting):
+        opened = open_owner_folder(folder, rules.read, "site")
         task = None if spec is None else described_task(spec)
         if task is not None and opened.format(task) != "csv":
             return None

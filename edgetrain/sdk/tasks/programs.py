@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, FileEntry, PrivacyBudget, ProgramPointer, TaskOrigin
 from edgetrain.errors import DataInvalid
-from edgetrain.federated.privacy.budgets import with_program
+from edgetrain.federated.privacy.budgets import charge_program
 from edgetrain.sdk.cloud.federation import Federation
 from edgetrain.stores.base import ObjectStore, find_record
 from edgetrain.stores.privacy_budgets import charged_devices, running_runs
@@ -68,7 +68,7 @@ def store_build(federation: Federation, task: Task, built: BuiltProgram) -> tupl
 
     def charged(budget: PrivacyBudget) -> PrivacyBudget:
         running = running_runs(federation.state_table, budget, federation.executions.describe)
-        return with_program(budget, built.program_id, origin, charged_devices(federation.tickets, budget), running)
+        return charge_program(budget, built.program_id, origin, charged_devices(federation.tickets, budget), running)
 
     if origin.kind != "public":
         federation.state_table.change_privacy_budget(task.name, charged)

@@ -15,8 +15,8 @@ from edgetrain.contracts import FileEntry, Manifest, Rollout, RolloutOrder, Sign
 from edgetrain.contracts.devices import RolloutDocument
 from edgetrain.contracts.quality import Comparison
 from edgetrain.errors import DataInvalid, ObjectNotFound, RolloutChanged, UsageError
-from edgetrain.federated.privacy.audience import audience_on_devices
-from edgetrain.federated.privacy.site_names import public_manifest, signature_file
+from edgetrain.federated.privacy.audience import describe_device_audience
+from edgetrain.federated.privacy.site_names import anonymize_manifest, choose_signature_file
 from edgetrain.fleet.rollouts import failures_that_halt, is_chosen
 from edgetrain.judging.comparison import compare_versions, warn_about
 from edgetrain.prediction.versions import add_attached_files, check_usable, is_detector, with_onnx
@@ -70,7 +70,7 @@ class Rollouts:
             return _mark_needs(rollout, current, manifest)
 
         done = RolloutDocument.of(self.devices.change_rollout(manifest.task, changed))
-        remarks = {"notice": audience_on_devices(manifest), "warning": warn_about(manifest, comparison)}
+        remarks = {"notice": describe_device_audience(manifest), "warning": warn_about(manifest, comparison)}
         return done.model_copy(update={**remarks, "comparison": comparison})
 
     def roll_back(self, task: str, sequence: int | None = None) -> RolloutDocument:
@@ -104,7 +104,7 @@ class Rollouts:
             if self.models.find(key(keys.MANIFEST_FILE)) is None or self.models.find(key(keys.SIGNATURE_FILE)) is None:
                 continue  # nothing shows that this is what was rolled out
             stored = self.models.get(key(keys.MANIFEST_FILE))
-            if self.models.find(key(signature_file(stored, public_manifest(stored)))) is None:
+            if self.models.find(key(choose_signature_file(stored, anonymize_manifest(stored)))) is None:
                 try:
                     self._sign_manifest(task, version)
                 except DataInvalid as error:
@@ -146,8 +146,8 @@ class Rollouts:
     def _sign_manifest(self, task: str, version: int) -> None:
         """Store the signatures of a manifest, unless they exist: of its bytes, and then of those that devices get."""
         stored = self.models.get(keys.model_file(task, version, keys.MANIFEST_FILE))
-        offered = add_attached_files(public_manifest(stored), self.models.get)
-        for name, body in {keys.SIGNATURE_FILE: stored, signature_file(stored, offered): offered}.items():
+        offered = add_attached_files(anonymize_manifest(stored), self.models.get)
+        for name, body in {keys.SIGNATURE_FILE: stored, choose_signature_file(stored, offered): offered}.items():
             key = keys.model_file(task, version, name)
             if self.models.find(key) is None:
                 self.models.put_once(key, self.publisher.sign(body))

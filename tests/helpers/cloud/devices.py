@@ -11,7 +11,7 @@ from edgetrain.device.disk import Disk
 from edgetrain.device.enrolling import join
 from edgetrain.device.http import UrllibHttp
 from edgetrain.device.identity import device_key
-from edgetrain.federated.masking.tallies import tally_for
+from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.runtime.metrics.tally_parts import counted_mean
 from edgetrain.sdk.fleet.publisher import connect_publisher
 from edgetrain.stores.fleet.enrolling import enrol
@@ -57,4 +57,4 @@ def bring_tally(device: DeviceApi, ticket: Ticket) -> None:
     """Answer the last evaluation of a classifier: 9 of 10 answers were right."""
     assert ticket.measuring is not None
     numbers = np.array([10, 10, *counted_mean(0.5, 10), *counted_mean(0.9, 10)])
-    device.send_evaluation(ticket, tally_for(numbers, ticket.measuring, ticket.client))
+    device.send_evaluation(ticket, encode_tally(numbers, ticket.measuring, ticket.client))

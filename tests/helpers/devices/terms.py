@@ -4,8 +4,8 @@ import hashlib
 from typing import Any
 
 from edgetrain.contracts import ClientPrivacy, Masks, NumberFormat
-from edgetrain.federated.masking.seeds import public_text
-from edgetrain.federated.privacy.norm_limits import sigma_of
+from edgetrain.federated.masking.seeds import encode_public_key
+from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
 from edgetrain.support.p256 import new_key
 
 #: Sends the number of its rounds that have counted.
@@ -18,7 +18,7 @@ class Counting:
 SHA256 = hashlib.sha256(CODE).hexdigest()
 
 
-KEEPER = public_text(new_key())
+KEEPER = encode_public_key(new_key())
 FORMAT = NumberFormat(cohort_size=8, fraction_bits=24, max_abs_delta=64.0, max_examples=1024)
 MASKS = Masks(keeper=KEEPER, nonce="ab" * 16, fewest=2, weighting="uniform", version=2)
 #: Each costs 1 / 4: one round has epsilon 1.99, two have 2.94, and three 3.71.
@@ -27,7 +27,9 @@ OWN: dict[str, Any] = {
     "norm_statistics": "local",
     "number_format": FORMAT,
 }
-NOISY = FORMAT.model_copy(update={"masked_bytes": 8, "masked_noise": round(sigma_of(0.5, 2.0, FORMAT, 8))})
+NOISY = FORMAT.model_copy(
+    update={"masked_bytes": 8, "masked_noise": round(compute_noise_deviation(0.5, 2.0, FORMAT, 8))}
+)
 KEPT = OWN | {"privacy": ClientPrivacy(clip_norm=0.5), "masks": MASKS, "number_format": NOISY}
 
 

@@ -16,7 +16,7 @@ from edgetrain.api.rounds.get_next_task import get_next_task
 from edgetrain.contracts import EvaluationAnswer, Tally, TaskSpec, TensorSpec, Ticket, UpdateOffer, UpdateReply
 from edgetrain.errors import DataInvalid
 from edgetrain.federated import weights
-from edgetrain.federated.masking.updates import masked_update
+from edgetrain.federated.masking.updates import mask_update
 from edgetrain.federated.protocol.assignment import assignment_of
 from edgetrain.federated.protocol.features import FEATURES
 from edgetrain.stores.base import Written
@@ -86,7 +86,7 @@ def masked_of(ticket: Ticket, spec: TaskSpec, num_examples: int = 10) -> bytes:
     assert ticket.masks is not None
     delta = weights.decode(update_of(ticket, spec.weights, num_examples))
     metadata = assignment_of(ticket).metadata(num_examples)
-    return bytes(masked_update(delta, spec, ticket.number_format, ticket.masks, metadata))
+    return bytes(mask_update(delta, spec, ticket.number_format, ticket.masks, metadata))
 
 
 def offer_of(ticket: Ticket, update: bytes, num_examples: int = 10) -> UpdateOffer:

@@ -14,7 +14,7 @@ from edgetrain import keys
 from edgetrain.contracts import ClientSettings, NumberFormat, TaskSpec
 from edgetrain.federated import weights
 from edgetrain.federated.masking.streams import Mask
-from edgetrain.federated.masking.updates import masked_numbers
+from edgetrain.federated.masking.updates import quantize_and_mask
 from edgetrain.federated.privacy.noise import discrete_gaussian
 from edgetrain.federated.sums.aggregation import add_scaled
 from edgetrain.runtime.native.draws import fill_uniform
@@ -51,7 +51,7 @@ def exact(folder: Path) -> Results:
     update = {tensor.name: numbers(tensor.name, tensor.size) for tensor in spec.weights}
     for size in (6, 8):
         form = NumberFormat(cohort_size=10, max_abs_delta=1.0, max_examples=1000, fraction_bits=24, masked_bytes=size)
-        yield f"update masked with {size} bytes", masked_numbers(update, spec, form, 77, Mask((SEED,)))
+        yield f"update masked with {size} bytes", quantize_and_mask(update, spec, form, 77, Mask((SEED,)))
     for sigma in (0.7, 1234.5, 2.0**40):
         yield f"noise of a round, sigma {sigma:g}", discrete_gaussian(SEED, 5, COUNT, sigma)
     for sigma in (1234.5, 2.0**40):

@@ -227,7 +227,10 @@ def test_administrators_learn_that_a_run_has_diverged_whatever_its_message(
 @pytest.mark.parametrize("privacy", [None, {"epsilon": 8}])
 def test_a_private_runs_error_is_hidden_as_in_its_report(api: Api, privacy: object) -> None:
     start(api, "one", privacy=privacy).fail("DataInvalid", "client-007 has the label 'flu'")
-    for entry in (watched(api, "one", **ADMIN).run, RunList.model_validate_json(api.ask("GET", "/runs", claims=ADMIN).body).runs[0]):
+    for entry in (
+        watched(api, "one", **ADMIN).run,
+        RunList.model_validate_json(api.ask("GET", "/runs", claims=ADMIN).body).runs[0],
+    ):
         assert ("flu" in entry.error, "edgetrain runs show one" in entry.error) == (not privacy, bool(privacy))
 
 

@@ -10,8 +10,8 @@ from edgetrain.contracts.records import RunPromotion
 from edgetrain.device.api import DeviceApi
 from edgetrain.device.enrolling import enrolled
 from edgetrain.device.offers import checked_offer, checked_order
-from edgetrain.federated.privacy.audience import audience_of
-from edgetrain.federated.privacy.site_names import public_manifest
+from edgetrain.federated.privacy.audience import describe_api_audience
+from edgetrain.federated.privacy.site_names import anonymize_manifest
 from edgetrain.support.p256 import is_signed, new_key
 from tests.helpers.api.gateway import Api
 from tests.helpers.fakes.api import detector
@@ -38,7 +38,7 @@ def test_which_routes_name_the_sites(api: Api, claims: dict[str, str], sees: boo
     manifest = api.versions.publish("objects", 1, {"model.tflite": b"m", "detector.json": detector("cat")}, LINEAGE)
     arn = api.federation.executions.start("monday", '{"task": "digits"}')
     PlayedRun.begin(api.federation, str(arn), {"task": "digits"})
-    promotion = RunPromotion(is_promoted=True, why="it is the first", audience=audience_of(manifest))
+    promotion = RunPromotion(is_promoted=True, why="it is the first", audience=describe_api_audience(manifest))
     api.federation.state_table.change_run("monday", lambda row: row.model_copy(update={"promotion": promotion}))
     naming = ["/models/objects/latest", "/models/objects/versions", "/runs", "/runs/monday"]
     others = ["/models/objects/1/download", "/labels/objects", "/predictions", "/predictions/objects"]
@@ -53,8 +53,8 @@ def test_which_routes_name_the_sites(api: Api, claims: dict[str, str], sees: boo
 def test_the_signed_bytes_never_change() -> None:
     stored = json.dumps({"task": "t", "metrics": {"loss": 1e-05}, "lineage": {"sites": "a,b", "é": 1}}, indent=2)
     public = b'{"task":"t","metrics":{"loss":1e-05},"lineage":{"\\u00e9":1,"site_count":2}}'
-    assert public_manifest(stored.encode()) == public
-    assert public_manifest(b'{"lineage":  {}}') == b'{"lineage":  {}}'
+    assert anonymize_manifest(stored.encode()) == public
+    assert anonymize_manifest(b'{"lineage":  {}}') == b'{"lineage":  {}}'
 
 
 def offered(cloud: Deployment, name: str) -> DeviceModel | None:

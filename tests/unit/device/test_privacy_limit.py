@@ -14,8 +14,8 @@ from edgetrain.device.training import Trainer
 from edgetrain.errors import ApiUnavailable
 from edgetrain.federated import headers, weights
 from edgetrain.federated.headers import MemorySource
-from edgetrain.federated.masking.seeds import public_text
-from edgetrain.federated.privacy.accounting import epsilon_of, planned_share
+from edgetrain.federated.masking.seeds import encode_public_key
+from edgetrain.federated.privacy.accounting import compute_epsilon, plan_share
 from edgetrain.owner.audit import AuditLog
 from edgetrain.stores.folder import FolderStore
 from edgetrain.support.p256 import new_key
@@ -94,7 +94,7 @@ def test_with_a_limit_the_check_in_has_no_number_of_examples(client: Client, lim
         ({}, None, 'adds no noise.*privacy.where "client"'),
         (OWN | {"privacy": ClientPrivacy(clip_norm=0.5)}, None, "the service adds the run's noise.*--mask-keeper"),
         (KEPT, None, "has not pinned it.*--mask-keeper"),
-        (KEPT, public_text(new_key()), "for another keeper than --mask-keeper"),
+        (KEPT, encode_public_key(new_key()), "for another keeper than --mask-keeper"),
         (KEPT | noisy(masked_noise=None), KEEPER, "the service adds the run's noise"),
         (KEPT | noisy(masked_bytes=6), KEEPER, "numbers of 8 bytes"),
         (KEPT | {"masks": MASKS.model_copy(update={"version": 1})}, KEEPER, "an upgraded mask keeper"),
@@ -125,7 +125,7 @@ def test_rounds_are_charged_as_the_accountant_does_until_the_limit(client: Clien
     assert [(one.state, one.is_last) for one in done] == [("counted", False), ("counted", True), ("refused", True)]
     settings = PrivacySettings(clip_norm=0.5, noise_multiplier=4.0, where="client")
     runs = (RunInput(task="toy", rounds=rounds, privacy=settings) for rounds in (2, 3))
-    two, three = (epsilon_of(Uses(runs=(planned_share("run", run, 10),)), 1e-5) for run in runs)
+    two, three = (compute_epsilon(Uses(runs=(plan_share("run", run, 10),)), 1e-5) for run in runs)
     assert done[2].notes == [f"this device has spent epsilon {two:.3g} of 3 at delta 1e-05, in 2 updates"]
     assert f"epsilon to {three:.3g}, and --max-epsilon is 3" in done[2].reason
     assert (len(client.cloud.counted), client.program.calls) == (2, 2)

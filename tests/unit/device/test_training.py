@@ -10,7 +10,7 @@ from edgetrain import keys
 from edgetrain.contracts import Availability, Masks, NumberFormat, Ticket
 from edgetrain.errors import ApiRefused, ApiUnavailable, DataFileInvalid, DeviceRefused
 from edgetrain.federated import weights
-from edgetrain.federated.masking.seeds import public_text
+from edgetrain.federated.masking.seeds import encode_public_key
 from edgetrain.support.p256 import new_key
 from tests.helpers.devices.machines import Client
 from tests.helpers.fakes.rounds import refusal, spec_of
@@ -60,7 +60,7 @@ def test_the_same_ticket_and_data_give_the_bytes_that_a_function_would_send(clie
 
 
 def test_a_device_that_trusts_one_mask_keeper_sends_nothing_that_is_not_masked_for_it(client: Client):
-    trusted, other = (public_text(new_key()) for _ in range(2))
+    trusted, other = (encode_public_key(new_key()) for _ in range(2))
     masks = Masks(keeper=trusted, nonce="ab" * 16, fewest=2, weighting="examples")
     masked = NumberFormat(cohort_size=8, fraction_bits=24, max_abs_delta=8.0, max_examples=1000, masked_bytes=6)
     trainer = client.start(mask_keeper=trusted)

@@ -10,10 +10,10 @@ from scipy.stats import binom, norm
 
 from edgetrain.checks.inputs import parse_input
 from edgetrain.contracts import PrivacySettings, RoundPrivacy, RunShare, Uses
-from edgetrain.federated.privacy.accounting import epsilon_of, loss_of, noise_for, planned_share
-from edgetrain.federated.privacy.clipping import next_clip_norm, noise_of_sum
-from edgetrain.federated.privacy.gaussian import epsilon_at, noise_at
-from edgetrain.federated.privacy.noisy_means import noisy_means
+from edgetrain.federated.privacy.accounting import calibrate_noise, compute_epsilon, compute_privacy_loss, plan_share
+from edgetrain.federated.privacy.clipping import adapt_clip_norm, compute_sum_noise
+from edgetrain.federated.privacy.gaussian import calibrate_gaussian_noise, compute_gaussian_epsilon
+from edgetrain.federated.privacy.noisy_means import compute_noisy_means
 
 
 def share(noise, probability, rounds):
@@ -31,43 +31,43 @@ def share(noise, probability, rounds):
 )
 def test_published_bounds_are_met_by_closer_ones(noise, probability, rounds, delta, published):
     """The published values used only Renyi's orders, with earlier conversions."""
-    assert 0.7 * published < epsilon_of(Uses(runs=[share(noise, probability, rounds)]), delta) <= published
+    assert 0.7 * published < compute_epsilon(Uses(runs=[share(noise, probability, rounds)]), delta) <= published
 
 
 def test_published_exact_values():
     """One is without sampling, for which there is a closed form, and one is with it (from the tests of Google's library)."""
-    assert epsilon_of(Uses(runs=[share(3**0.5, 1.0, 3)]), 0.126936) == pytest.approx(1, abs=2e-3)
-    assert epsilon_of(Uses(runs=[share(0.5, 0.2, 3)]), 0.15594) == pytest.approx(1, abs=2e-3)
+    assert compute_epsilon(Uses(runs=[share(3**0.5, 1.0, 3)]), 0.126936) == pytest.approx(1, abs=2e-3)
+    assert compute_epsilon(Uses(runs=[share(0.5, 0.2, 3)]), 0.15594) == pytest.approx(1, abs=2e-3)
 
 
 def test_runs_add_up_and_nothing_is_nothing():
     one, both = share(2.0, 0.1, 5), share(2.0, 0.1, 10)
     assert (
-        epsilon_of(Uses(runs=[one, one]), 1e-5)
-        == epsilon_of(Uses(runs=[both]), 1e-5)
-        > epsilon_of(Uses(runs=[one]), 1e-5)
+        compute_epsilon(Uses(runs=[one, one]), 1e-5)
+        == compute_epsilon(Uses(runs=[both]), 1e-5)
+        > compute_epsilon(Uses(runs=[one]), 1e-5)
     )
-    assert epsilon_of(Uses(runs=[]), 1e-5) == 0
+    assert compute_epsilon(Uses(runs=[]), 1e-5) == 0
 
 
 def test_the_noise_for_an_epsilon_is_the_least_that_does():
-    noise = noise_for(4.0, 1e-5, 0.1, 10)
-    assert 3.95 < epsilon_of(Uses(runs=[share(noise, 0.1, 10)]), 1e-5) <= 4.0
+    noise = calibrate_noise(4.0, 1e-5, 0.1, 10)
+    assert 3.95 < compute_epsilon(Uses(runs=[share(noise, 0.1, 10)]), 1e-5) <= 4.0
 
 
 def test_an_epsilon_that_cannot_be_had():
     with pytest.raises(ValueError, match="1000 rounds cannot reach it, even with noise of 1000"):
-        noise_for(1e-4, 1e-5, 1.0, 1000)
+        calibrate_noise(1e-4, 1e-5, 1.0, 1000)
 
 
 def planned(clients, measured=0, **given):
-    return planned_share("run", parse_input({"task": "any", **given}), clients, measured)
+    return plan_share("run", parse_input({"task": "any", **given}), clients, measured)
 
 
 @pytest.mark.parametrize(("noise", "probability", "rounds"), [(1.1467, 0.1, 50), (1.557, 0.5, 20), (0.6, 0.02, 400)])
 def test_the_second_epsilon_is_that_of_a_binomial_number_of_gaussian_rounds(noise, probability, rounds):
     """SciPy computes its delta directly (Balle and Wang 2018, theorem 8)."""
-    loss = loss_of(Uses(runs=[share(noise, probability, rounds)]), 1e-5)
+    loss = compute_privacy_loss(Uses(runs=[share(noise, probability, rounds)]), 1e-5)
     drawn = np.arange(1, rounds + 1)
     shift, epsilon = np.sqrt(drawn) / noise, loss.cohort_epsilon
     deltas = norm.cdf(shift / 2 - epsilon / shift) - np.exp(epsilon + norm.logcdf(-shift / 2 - epsilon / shift))
@@ -77,22 +77,22 @@ def test_the_second_epsilon_is_that_of_a_binomial_number_of_gaussian_rounds(nois
 
 @pytest.mark.parametrize("noise", [0.3, 1.0, 7.0, 300.0])
 def test_gaussian_noise_without_sampling_agrees_with_dp_accounting(noise):
-    epsilon = epsilon_at(noise**-2, 1e-5)
+    epsilon = compute_gaussian_epsilon(noise**-2, 1e-5)
     assert epsilon == pytest.approx(dp_accounting.get_epsilon_gaussian(noise, 1e-5), rel=1e-6)
-    assert noise_at(epsilon, 1e-5) == pytest.approx(noise, rel=1e-6)
+    assert calibrate_gaussian_noise(epsilon, 1e-5) == pytest.approx(noise, rel=1e-6)
 
 
 def test_a_device_is_charged_for_its_most_rounds_and_not_for_all():
     given = {"rounds": 50, "cohort": {"device": 100}}
     capped = planned(10, **given, privacy={"noise_multiplier": 2, "device_rounds": 4})
-    assert epsilon_of(Uses(runs=[capped]), 1e-5) == pytest.approx(dp_accounting.get_epsilon_gaussian(1, 1e-5))
+    assert compute_epsilon(Uses(runs=[capped]), 1e-5) == pytest.approx(dp_accounting.get_epsilon_gaussian(1, 1e-5))
     few, every = (planned(10, **given, privacy={"epsilon": 8, **cap}) for cap in ({"device_rounds": 2}, {}))
     assert every.noise_multiplier / few.noise_multiplier == pytest.approx(5, rel=0.01)
 
 
 def test_imported_clients_and_devices_both_stay_within_epsilon():
     given = {"rounds": 50, "cohort": {"lambda": 50, "device": 5}, "privacy": {"epsilon": 8, "device_rounds": 1}}
-    assert planned(100, **given).noise_multiplier == pytest.approx(noise_for(8, 1e-5, 0.5, 50), rel=0.01)
+    assert planned(100, **given).noise_multiplier == pytest.approx(calibrate_noise(8, 1e-5, 0.5, 50), rel=0.01)
 
 
 def test_a_metric_with_noise_is_part_of_the_given_epsilon():
@@ -124,16 +124,16 @@ def test_the_noise_of_sum_and_count_together_hides_an_update_against_zeros(clien
     )
 
     def log_norm(unclipped, seed):
-        return np.log(next_clip_norm(settings, privacy, unclipped, clients, seed.to_bytes(32)))
+        return np.log(adapt_clip_norm(settings, privacy, unclipped, clients, seed.to_bytes(32)))
 
     of_count = np.std([log_norm(5, seed) for seed in range(300)]) / abs(log_norm(6, 0) - log_norm(5, 0))
-    assert (noise_of_sum(settings, privacy) ** -2 + of_count**-2) ** -0.5 == pytest.approx(1.5, rel=0.04)
+    assert (compute_sum_noise(settings, privacy) ** -2 + of_count**-2) ** -0.5 == pytest.approx(1.5, rel=0.04)
 
 
 def test_a_mean_with_noise_has_the_noise_of_its_multiplier(monkeypatch):
     seeds = itertools.count()
     monkeypatch.setattr(secrets, "token_bytes", lambda size: next(seeds).to_bytes(size))
     values = np.array([0.0, 1e9] * 200 + [np.nan] * 100).reshape(-1, 1, 1)  # 1e9 counts as 1, NaN not at all
-    means = [noisy_means(values, 4.0)[0, 0] for _ in range(300)]
+    means = [compute_noisy_means(values, 4.0)[0, 0] for _ in range(300)]
     assert np.mean(means) == pytest.approx(0.5, abs=0.002)
     assert np.std(means) == pytest.approx(4 * 2**0.5 / 400 / 2, rel=0.12)

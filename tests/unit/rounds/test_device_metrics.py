@@ -26,7 +26,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.errors import InvalidRunInput, QuorumNotReached, RequestRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.federated.masking.tallies import tally_for
+from edgetrain.federated.masking.tallies import encode_tally
 from edgetrain.federated.protocol.features import METRICS
 from edgetrain.federated.sums.tallies import encoded, sum_of
 from edgetrain.history.rounds import RunHistory
@@ -85,7 +85,7 @@ def tally_of(ticket: Ticket, score: Score | Tally) -> Tally | None:
     assert ticket.measuring is not None
     if score is None or not ticket.measuring.wants_metrics:
         return None
-    return score if isinstance(score, Tally) else tally_for(numbers_of(*score), ticket.measuring, ticket.client)
+    return score if isinstance(score, Tally) else encode_tally(numbers_of(*score), ticket.measuring, ticket.client)
 
 
 def update_for(ticket: Ticket) -> bytes:
@@ -349,10 +349,10 @@ def test_masked_tallies_without_a_sum_leave_the_reason(fleet: Mixed, sent: str |
     open_round(fleet, 2)
     terms = ticket_of(fleet, "c").measuring
     if sent == "asked before":
-        others = {name: tally_for(numbers_of(1, 2), terms, name) for name in "xyz"}
+        others = {name: encode_tally(numbers_of(1, 2), terms, name) for name in "xyz"}
         assert sum_of(others, len(numbers_of(1, 2)), terms, fleet.stores.keeper).total is not None
     numbers = numbers_of(1, 2) + (2**62 if sent == "noise" else 0)
-    send(fleet, {**THREE, "c": sent and tally_for(numbers, terms, "other" if sent == "foreign seed" else "c")})
+    send(fleet, {**THREE, "c": sent and encode_tally(numbers, terms, "other" if sent == "foreign seed" else "c")})
     end_round(fleet, 2)
     found = reported(fleet, 1)
     assert (found.metrics, why in found.why, "c" in found.left_out) == ({}, True, sent == "foreign seed")

@@ -7,7 +7,7 @@ from edgetrain.cli.commands.plan import show as show_plan
 from edgetrain.cli.display.following import closing_words
 from edgetrain.contracts import ClientSettings, ExamplePrivacy, RunRecord, TaskOrigin
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
-from edgetrain.federated.privacy.conditions import conditions_of, remarks_on
+from edgetrain.federated.privacy.conditions import list_caveats, list_version_conditions
 from edgetrain.federated.privacy.examples import compute_tight_epsilon
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.history.reading import read_facts
@@ -108,7 +108,7 @@ def test_the_epsilon_is_shown_under_its_own_name(federation, capsys):
     assert not {"epsilon", "dataset_id"} & lineage.keys()
     words, document = f"epsilon {epsilon:.3g} per example at delta 1e-05", read_run(deployed(federation), RUN)
     assert closing_words(document).endswith(words)
-    page, (metrics, counts) = report(read_facts(federation.stores, RUN)), remarks_on(document.privacy)
+    page, (metrics, counts) = report(read_facts(federation.stores, RUN)), list_caveats(document.privacy)
     assert "Test examples are not protected" in metrics
     assert "how many examples each has, is not protected" in counts
     assert words in page
@@ -124,7 +124,7 @@ def test_epsilon_is_composed_along_the_base_versions_with_the_task_once(federati
         manifest = published(federation, f"run-{count}", example_privacy=NOISY, base_version=base)
         wanted = compute_tight_epsilon([(statistics, 1), (STEP, count * 2 * STEPS)], 1e-5)
         assert manifest.lineage["example_epsilon"] == wanted
-    assert {condition.state for condition in conditions_of(manifest)} == {"holds"}
+    assert {condition.state for condition in list_version_conditions(manifest)} == {"holds"}
 
 
 def test_no_descendant_of_a_plain_version_has_an_epsilon(federation):
@@ -132,7 +132,10 @@ def test_no_descendant_of_a_plain_version_has_an_epsilon(federation):
     for base in (1, 2):
         manifest = published(federation, f"from-{base}", example_privacy=NOISY, base_version=base)
         assert "example_epsilon" not in manifest.lineage
-        assert "it descends from version 1, which was trained without" in remarks_on(conditions_of(manifest))[1]
+        assert (
+            "it descends from version 1, which was trained without"
+            in list_caveats(list_version_conditions(manifest))[1]
+        )
         assert closing_words(read_run(deployed(federation), f"from-{base}")).endswith("no epsilon per example")
 
 

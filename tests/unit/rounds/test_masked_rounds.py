@@ -13,8 +13,8 @@ from edgetrain.federated import headers, weights
 from edgetrain.federated.headers import MemorySource
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.federated.privacy.norm_limits import sigma_of
-from edgetrain.federated.privacy.private_sums import seed_of
+from edgetrain.federated.privacy.norm_limits import compute_noise_deviation
+from edgetrain.federated.privacy.private_sums import derive_seed
 from edgetrain.federated.protocol.terms import terms_of
 from edgetrain.rounds.verification.verify_run import verify_run
 from edgetrain.support.p256 import new_key
@@ -204,7 +204,7 @@ def test_the_keeper_adds_the_noise_of_a_private_round():
         )
         sums.append((following - base) * 6 * scale)
     known = discrete_gaussian(
-        seed_of(SECRET, "sum", 1), 0, 8, sigma_of(0.5, 1.0, plain.cohort_record().number_format, 8)
+        derive_seed(SECRET, "sum", 1), 0, 8, compute_noise_deviation(0.5, 1.0, plain.cohort_record().number_format, 8)
     )
     of_keeper = sums[1] - (sums[0] - known)
     sigma = masked.cohort_record().number_format.masked_noise

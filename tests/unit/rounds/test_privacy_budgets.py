@@ -17,8 +17,8 @@ from edgetrain.contracts import (
     TaskOrigin,
 )
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent
-from edgetrain.federated.privacy.accounting import epsilon_of
-from edgetrain.federated.privacy.budgets import as_used, with_program
+from edgetrain.federated.privacy.accounting import compute_epsilon
+from edgetrain.federated.privacy.budgets import charge_program, list_charged_uses
 from edgetrain.rounds.fail_run import fail_run
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.rounds.reserve_privacy import reserve_privacy
@@ -59,7 +59,9 @@ def test_a_run_that_failed_returns_the_rounds_that_never_began(two):
     fail_run(two.stores, FailRunRequest(execution_arn=ARN + "first"))
     for number in (1, 2, 3, 4):
         reserve(two, "second", number)
-    assert epsilon_of(as_used(two.state_table.privacy_budget("toy"), []), 1e-5) == pytest.approx(2.26, abs=0.01)
+    assert compute_epsilon(list_charged_uses(two.state_table.privacy_budget("toy"), []), 1e-5) == pytest.approx(
+        2.26, abs=0.01
+    )
 
 
 @pytest.mark.parametrize("resumed_at", [1, 2])
@@ -105,7 +107,7 @@ def test_a_device_is_charged_for_the_rounds_that_it_took_part_in():
     spent, devices = PrivacyBudget(task="toy", runs=shares), [device("one", a=3), device("two", a=1, b=3)]
     for running, rounds in (((), 4), (["b"], 3 + 9)):
         expected = dp_accounting.get_epsilon_gaussian(2 / rounds**0.5, 1e-5)
-        assert epsilon_of(as_used(spent, devices, running), 1e-5) == pytest.approx(expected)
+        assert compute_epsilon(list_charged_uses(spent, devices, running), 1e-5) == pytest.approx(expected)
 
 
 def test_a_run_has_no_room_that_devices_have_used_in_earlier_runs(federation):
@@ -123,9 +125,9 @@ def test_a_run_has_no_room_that_devices_have_used_in_earlier_runs(federation):
 
 def test_a_task_is_charged_once_for_its_statistics_and_refused_with_the_clients_values():
     noisy = TaskOrigin(kind="noise", release="a", noise_multiplier=4)
-    spent = with_program(PrivacyBudget(task="toy", epsilon=1), "p1", noisy, [], [])
-    assert with_program(spent, "p2", noisy, [], []).statistics == spent.statistics == (noisy.share,)
+    spent = charge_program(PrivacyBudget(task="toy", epsilon=1), "p1", noisy, [], [])
+    assert charge_program(spent, "p2", noisy, [], []).statistics == spent.statistics == (noisy.share,)
     with pytest.raises(PrivacyBudgetSpent, match="statistics would bring"):
-        with_program(spent, "p3", noisy.model_copy(update={"release": "b"}), [], [])
+        charge_program(spent, "p3", noisy.model_copy(update={"release": "b"}), [], [])
     with pytest.raises(InvalidRunInput, match="expected a task with public classes and columns"):
-        with_program(spent, "p4", TaskOrigin(kind="clients"), [], [])
+        charge_program(spent, "p4", TaskOrigin(kind="clients"), [], [])

@@ -8,8 +8,8 @@ import pytest
 from edgetrain import keys
 from edgetrain.contracts import DataIndex, EvaluatedRound, ReservedRound, RunRecord, TaskOrigin
 from edgetrain.errors import DataInvalid, InvalidRunInput, QuorumNotReached, TrainingFailed
-from edgetrain.federated.privacy.conditions import conditions_of
-from edgetrain.federated.privacy.origins import redacted_lineage
+from edgetrain.federated.privacy.conditions import list_version_conditions
+from edgetrain.federated.privacy.origins import redact_lineage
 from edgetrain.stores.base import read_record
 from tests.helpers.fakes.programs import CENTRED, SPEC
 from tests.helpers.rounds.federation import RUN, Federation, put_data, put_program
@@ -31,7 +31,7 @@ def gaussian(*noises):
 
 
 def states(manifest, index=None):
-    return {condition.name: condition.state for condition in conditions_of(manifest, index)}
+    return {condition.name: condition.state for condition in list_version_conditions(manifest, index)}
 
 
 # --- base versions
@@ -47,11 +47,11 @@ def test_epsilon_is_composed_along_the_base_versions_with_the_task_once(federati
 
 
 def test_no_descendant_of_a_plain_version_has_an_epsilon(federation):
-    assert conditions_of(published(federation, "plain")) == ()
+    assert list_version_conditions(published(federation, "plain")) == ()
     for base in (1, 2):
         manifest = published(federation, f"from-{base}", privacy=PRIVATE, base_version=base)
         assert not {"epsilon", "cohort_epsilon"} & manifest.lineage.keys()
-        (broken,) = [condition for condition in conditions_of(manifest) if condition.state != "holds"]
+        (broken,) = [condition for condition in list_version_conditions(manifest) if condition.state != "holds"]
         assert broken.why == "The model has no epsilon: it descends from version 1, which was trained without privacy."
 
 
@@ -75,7 +75,7 @@ def test_a_new_part_of_a_version_needs_an_origin(federation):
     origins, model = federation.record(keys.run_record(RUN), RunRecord).origins, federation.closed(2).privacy.model
     for lineage, files in (({"examples": 7}, []), ({}, ["examples"])):
         with pytest.raises(DataInvalid, match="examples has no known origin"):
-            redacted_lineage(lineage, files, origins, model)
+            redact_lineage(lineage, files, origins, model)
 
 
 # --- the task
@@ -150,7 +150,7 @@ def test_with_few_clients_the_metrics_are_left_out_and_the_version_says_so():
     manifest = published(with_data(), RUN, privacy=PRIVATE)
     assert manifest.metrics == {}
     assert manifest.lineage["epsilon"] == pytest.approx(gaussian(2, 2), abs=2e-3)
-    assert any("There are no metrics" in condition.why for condition in conditions_of(manifest))
+    assert any("There are no metrics" in condition.why for condition in list_version_conditions(manifest))
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from edgetrain import keys
 from edgetrain.contracts import PrivacyBudget, PublishModelRequest, ReservedRound
 from edgetrain.errors import DataInvalid, InvalidRunInput, PrivacyBudgetSpent
 from edgetrain.federated.privacy.noise import discrete_gaussian
-from edgetrain.federated.privacy.private_sums import seed_of
+from edgetrain.federated.privacy.private_sums import derive_seed
 from edgetrain.federated.weights import decode
 from edgetrain.rounds.publish_model import publish_model
 from tests.helpers.rounds.federation import RUN, Federation
@@ -52,7 +52,7 @@ def test_a_round_is_the_clipped_sum_with_noise_by_the_expected_number(federation
         assert np.linalg.norm(delta.astype(np.float64)) <= clip_norm
         total += np.rint(delta.astype(np.float64) * scale)
     sigma = clip_norm * scale + math.sqrt(8) / 2
-    total += discrete_gaussian(seed_of(SECRET, "sum", rounds), 0, 8, sigma)
+    total += discrete_gaussian(derive_seed(SECRET, "sum", rounds), 0, 8, sigma)
     base, following = (
         np.concatenate([part.ravel() for part in decode(federation.runs.get(pointer.key)).values()])
         for pointer in (closed.base, closed.next)
@@ -103,7 +103,7 @@ def test_each_round_draws_the_functions_share_of_the_clients_with_the_secret(fed
     federation.start(privacy=PRIVATE, rounds=3, **given)
     for number in (1, 2, 3):
         federation.reserve(number)
-        seed, names = seed_of(SECRET, "clients", number), [f"client-{i:02d}" for i in range(10)]
+        seed, names = derive_seed(SECRET, "clients", number), [f"client-{i:02d}" for i in range(10)]
         chances = {name: int.from_bytes(hmac.digest(seed, name.encode(), "sha256")) / 2**256 for name in names}
         assert reserved(federation, number).clients == tuple(name for name in names if chances[name] < expected / 10)
 
@@ -116,7 +116,7 @@ def test_the_count_that_moves_the_clip_norm_gets_secret_noise_in_each_round(fede
         play(federation, number)
         closed, norm = federation.closed(number), reserved(federation, number).privacy.clip_norm
         assert federation.tile(0, number).unclipped == 0
-        noise = discrete_gaussian(seed_of(SECRET, "count", number), 0, 1, 2 * 2.0**21)[0] / 2**21
+        noise = discrete_gaussian(derive_seed(SECRET, "count", number), 0, 1, 2 * 2.0**21)[0] / 2**21
         moved = norm * math.exp(-0.2 * (noise - len(closed.updates) / 2) / 6)
         assert closed.privacy.next_clip_norm == pytest.approx(moved, rel=1e-12)
 

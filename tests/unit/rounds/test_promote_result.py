@@ -19,7 +19,7 @@ from edgetrain.contracts import (
 )
 from edgetrain.detection.pictures import read_picture, resize
 from edgetrain.errors import InvalidRunInput, SelfTestFailed, TransientError
-from edgetrain.federated.privacy.audience import audience_of
+from edgetrain.federated.privacy.audience import describe_api_audience
 from edgetrain.rounds import promote_result as step
 from edgetrain.rounds.publish_model import publish_model
 from edgetrain.runtime.detector import Detector
@@ -168,5 +168,6 @@ def test_columns_in_another_order_cannot_be_compared():
 )
 def test_a_promotion_names_who_can_query_a_protected_model(lineage, words):
     assert re.search(
-        words, audience_of(Manifest(task="t", version=1, created_at="", files=(), metrics={}, lineage=lineage))
+        words,
+        describe_api_audience(Manifest(task="t", version=1, created_at="", files=(), metrics={}, lineage=lineage)),
     )

@@ -168,7 +168,7 @@ def test_the_data_reach_the_public_only_through_the_noisy_sums(tmp_path, monkeyp
     monkeypatch.setattr(secrets, "token_bytes", lambda size=32: bytes(size))
     monkeypatch.setattr(secrets, "token_hex", lambda size: "a" * 2 * size)
     monkeypatch.setattr(
-        updates, "protect", lambda delta, *_: {name: np.zeros_like(part) for name, part in delta.items()}
+        updates, "privatize_update", lambda delta, *_: {name: np.zeros_like(part) for name, part in delta.items()}
     )
     for module in (public_columns, evaluate_model):
         monkeypatch.setattr(module, "noisy_means", lambda values, _: np.full(values.shape[1:], 0.25))

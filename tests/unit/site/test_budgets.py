@@ -13,7 +13,7 @@ from edgetrain.cli.display import scores
 from edgetrain.contracts import ClientSettings, ReportedRound, RunDefaults, RunRecord, program_hash
 from edgetrain.errors import InvalidRunInput, PrivacyBudgetSpent, RunInputDiffers, SiteInvalid
 from edgetrain.federated.privacy.examples import compute_rdp_epsilon
-from edgetrain.federated.privacy.site_budgets import metrics_noise
+from edgetrain.federated.privacy.site_budgets import get_metrics_noise
 from edgetrain.history.rounds import RunHistory
 from edgetrain.runtime.metrics import noisy_tallies, tallies
 from edgetrain.stores.base import read_record
@@ -60,7 +60,7 @@ def recomputed(site: PlayedSite) -> float:
                 dp_accounting.PoissonSampledDpEvent(settings.example_privacy.sampling_rate, noise), settings.steps
             )
         if record.output.result.tally is not None:
-            accountant.compose(dp_accounting.GaussianDpEvent(metrics_noise(site.policy, "toy")))
+            accountant.compose(dp_accounting.GaussianDpEvent(get_metrics_noise(site.policy, "toy")))
     return float(accountant.get_epsilon(site.policy.delta))
 
 

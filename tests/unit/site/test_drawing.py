@@ -13,7 +13,7 @@ from edgetrain.contracts.trainers import TrainerSpec
 from edgetrain.datasets.one_client import ClientExamples
 from edgetrain.federated import weights
 from edgetrain.owner import layout
-from edgetrain.owner.drawing import drawn_for
+from edgetrain.owner.drawing import draw_training_sample
 from edgetrain.owner.handing_over import read_order
 from edgetrain.runtime.steps import EvenBatches, batches, examples_trained, steps_of
 from edgetrain.sdk.sites.log import read_log
@@ -145,7 +145,7 @@ def test_a_tasks_own_trainer_gets_its_rows_in_the_secret_order():
     terms = RoundTerms.model_construct(settings=SPEC.client, max_examples=50)
     examples = ClientExamples(x, {"label": y}, x[:0], {}, ())
 
-    drawn = drawn_for(terms, examples, TaskPolicy(), spec, lambda: np.random.default_rng(1))
+    drawn = draw_training_sample(terms, examples, TaskPolicy(), spec, lambda: np.random.default_rng(1))
 
     rows = np.random.default_rng(1).permutation(50)
     assert (drawn.x.tolist(), drawn.y["label"].tolist()) == (x[rows].tolist(), y[rows].tolist())

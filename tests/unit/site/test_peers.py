@@ -16,7 +16,7 @@ from edgetrain.contracts import ReportedRound, TallyQuestion
 from edgetrain.errors import InvalidRunInput, MasksDiffer, QuorumNotReached, SiteInvalid, SitesFailed
 from edgetrain.federated import weights
 from edgetrain.federated.masking.checks import MASKED
-from edgetrain.federated.masking.ring import numbers_in, signed
+from edgetrain.federated.masking.ring import sign_extend, view_elements
 from edgetrain.history.reading import read_facts
 from edgetrain.owner import layout
 from edgetrain.reporting.page import report
@@ -66,7 +66,7 @@ def lose_outbox(site: PlayedSite) -> None:
 def stored_numbers(operator: Operator, site: str, number: int = 1) -> np.ndarray:
     body = weights.decode(operator.stores.runs.get(keys.update(RUN, number, site)))[MASKED].tobytes()
     size = operator.cohort_record(number).number_format.masked_bytes
-    return numbers_in(body + bytes(2), len(body) // size, size).copy()
+    return view_elements(body + bytes(2), len(body) // size, size).copy()
 
 
 def tally_numbers(operator: Operator, site: str) -> np.ndarray:
@@ -75,7 +75,7 @@ def tally_numbers(operator: Operator, site: str) -> np.ndarray:
 
 def is_noise(numbers: np.ndarray, size: int = 8) -> bool:
     """Return whether some number is larger than any of these small updates and tallies. Eight random ones are, but for 2^-40."""
-    return np.abs(signed(numbers.copy(), size)).max() > 2 ** (8 * size - 6)
+    return np.abs(sign_extend(numbers.copy(), size)).max() > 2 ** (8 * size - 6)
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from pydantic import ValidationError
 
 from edgetrain.contracts import SiteData, SitePolicy
 from edgetrain.errors import DataFileInvalid
-from edgetrain.owner.data import read_examples, tables_of
+from edgetrain.owner.data import open_tables, read_examples
 from edgetrain.sdk.sites.checking import check_task
 from edgetrain.site.describing import columns_of
 from edgetrain.site.places import in_folders
@@ -48,7 +48,7 @@ def test_a_person_is_the_same_in_every_file_and_rows_of_nobody_are_left_out(tmp_
     (tmp_path / "b.csv").write_text(visits(["x9", "7", "8.0"], 10))
     (tmp_path / "c.csv").write_text(visits(["", ""], 20))
     settings = SiteData(person_column="patient", missing=("-1",), test_share=0)
-    files = tables_of(tmp_path, settings, "north")
+    files = open_tables(tmp_path, settings, "north")
     tables = [table for _, table in files.read(files.options.reading, Remarks())]
 
     seven, eight, nine, *again = persons_of(tables, "patient")

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 from edgetrain import open_site
 from edgetrain.cli.app import app
 from edgetrain.errors import SiteInvalid
-from edgetrain.federated.masking.peers import mask_against, seeds_for
+from edgetrain.federated.masking.peers import derive_pairwise_mask, derive_pairwise_seeds
 from edgetrain.sdk.sites import serving
 from edgetrain.site.policy_file import read_policy
 from edgetrain.support.x25519 import PRIME, public_text
@@ -149,12 +149,12 @@ def test_the_check_says_what_peers_hide_and_what_two_of_them_mean():
 def test_the_seeds_are_those_that_the_protocol_describes():
     """Sites of different versions have to derive the same masks."""
     south, west = (
-        seeds_for(PRIVATE[0], "south", {"west": WEST}, "0" * 64),
-        seeds_for(PRIVATE[1], "west", {"south": SOUTH}, "0" * 64),
+        derive_pairwise_seeds(PRIVATE[0], "south", {"west": WEST}, "0" * 64),
+        derive_pairwise_seeds(PRIVATE[1], "west", {"south": SOUTH}, "0" * 64),
     )
     seed = "3c1525c39859a0282dbb632b73da624e424ad6dd948285e11a97dbf9a730a086"
     assert (south.added, south.subtracted) == (west.subtracted, west.added) == ((seed,), ())
-    assert [mask_against(south, part).added[0].hex()[:16] for part in ("update", "tally")] == [
+    assert [derive_pairwise_mask(south, part).added[0].hex()[:16] for part in ("update", "tally")] == [
         "7ee3a89883f82151",
         "75fb014ce29808a6",
     ]

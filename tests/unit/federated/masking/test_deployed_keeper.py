@@ -13,8 +13,8 @@ import pytest
 from edgetrain.contracts import SeedsQuestion, SumQuestion
 from edgetrain.errors import MasksRefused, TransientError
 from edgetrain.federated.masking.keeper import Keeper
-from edgetrain.federated.masking.seeds import context_of, seal_seed
-from edgetrain.federated.masking.streams import mask_of
+from edgetrain.federated.masking.seeds import encode_context, seal_seed
+from edgetrain.federated.masking.streams import expand_seed
 from edgetrain.lambda_entry.keeper_entry import QUESTION, deployed_keeper, serve_keeper
 from edgetrain.stores.mask_keeper import DeployedKeeper, KeptAnswers, read_private_key
 from edgetrain.stores.rows import TableRows
@@ -74,7 +74,7 @@ def question(keeper: DeployedKeeper, *clients: str, **changed: Any) -> SumQuesti
         client: seal_seed(
             client.encode() * 32,
             keeper.terms().key,
-            context_of(asked, asked.run_id, asked.round, client, asked.masked_bytes, None),
+            encode_context(asked, asked.run_id, asked.round, client, asked.masked_bytes, None),
         )
         for client in clients
     }
@@ -87,7 +87,7 @@ def test_the_golden_event_is_a_question():
 
 def test_a_sum_comes_back_whole_and_in_no_log(keeper, caplog):
     asked = question(keeper, "a", "b", count=5)
-    total = sum(mask_of(client * 32, 0, 5, 6) for client in (b"a", b"b")) & np.uint64(2**48 - 1)
+    total = sum(expand_seed(client * 32, 0, 5, 6) for client in (b"a", b"b")) & np.uint64(2**48 - 1)
     answer = keeper.masks(asked)
     assert answer == b"".join(int(number).to_bytes(6, "little") for number in total)
     assert keeper.masks(asked) == answer

@@ -12,9 +12,9 @@ from pydantic import ValidationError
 from edgetrain.contracts import SeedsQuestion, SumQuestion
 from edgetrain.errors import MasksRefused
 from edgetrain.federated.masking.keeper import Keeper, MemoryAnswers
-from edgetrain.federated.masking.ring import bytes_of, numbers_in, signed
-from edgetrain.federated.masking.seeds import context_of, open_seed, public_text, seal_seed
-from edgetrain.federated.masking.streams import mask_of
+from edgetrain.federated.masking.ring import pack_elements, sign_extend, view_elements
+from edgetrain.federated.masking.seeds import encode_context, encode_public_key, open_seed, seal_seed
+from edgetrain.federated.masking.streams import expand_seed
 from edgetrain.support.p256 import new_key
 
 KEY = new_key()
@@ -25,33 +25,33 @@ CONTEXT = {"run_id": "run-1", "round": 3, "nonce": "ab" * 16, "fewest": 2, "vers
 @given(st.lists(st.integers(-(2**47), 2**47 - 1)), st.sampled_from([6, 8]))
 def test_numbers_come_back_from_their_bytes(numbers, size):
     given_ones = np.array(numbers, np.int64)
-    raw = bytes_of(given_ones.view(np.uint64), size).tobytes()
+    raw = pack_elements(given_ones.view(np.uint64), size).tobytes()
     assert len(raw) == size * len(numbers)
-    assert signed(numbers_in(raw + b"??", len(numbers), size).copy(), size).tolist() == numbers
+    assert sign_extend(view_elements(raw + b"??", len(numbers), size).copy(), size).tolist() == numbers
 
 
 def test_a_mask_is_aes_256_in_counter_mode():
     """Return two blocks from McGrew and Viega's test case 13 for GCM, whose key is zeros: H is block 0, and the tag is block 1."""
     blocks = "dc95c078a2408989ad48a21492842087530f8afbc74536b9a963b4f1c4cb738b"
-    assert mask_of(bytes(32), 0, 4, 8).tobytes().hex() == blocks
-    assert bytes_of(mask_of(bytes(32), 0, 5, 6), 6).tobytes().hex() == blocks[:60]
+    assert expand_seed(bytes(32), 0, 4, 8).tobytes().hex() == blocks
+    assert pack_elements(expand_seed(bytes(32), 0, 5, 6), 6).tobytes().hex() == blocks[:60]
 
 
 @pytest.mark.parametrize("size", [6, 8])
 @pytest.mark.parametrize(("first", "count"), [(0, 1), (1, 5), (7, 30), (99, 1)])
 def test_any_part_of_a_mask_can_be_had(size, first, count):
-    whole = mask_of(SEED, 0, 100, size)
-    assert mask_of(SEED, first, count, size).tolist() == whole[first : first + count].tolist()
+    whole = expand_seed(SEED, 0, 100, size)
+    assert expand_seed(SEED, first, count, size).tolist() == whole[first : first + count].tolist()
 
 
 def sealed(client, seed=SEED, key=KEY, **changed):
     question = SeedsQuestion(**{**CONTEXT, **changed}, seeds={})
-    context = context_of(question, question.run_id, question.round, client, question.masked_bytes, question.noise)
-    return seal_seed(seed, public_text(key), context)
+    context = encode_context(question, question.run_id, question.round, client, question.masked_bytes, question.noise)
+    return seal_seed(seed, encode_public_key(key), context)
 
 
 def test_a_seed_is_opened_only_in_its_own_context():
-    context = context_of(SeedsQuestion(**CONTEXT, seeds={}), "run-1", 3, "a", 8, None)
+    context = encode_context(SeedsQuestion(**CONTEXT, seeds={}), "run-1", 3, "a", 8, None)
     assert open_seed(sealed("a"), KEY, context) == SEED
     assert open_seed(sealed("a"), new_key(), context) is None
     others = [
@@ -91,7 +91,7 @@ def question(seeds, **changed):
 def test_the_keeper_sums_the_masks():
     keeper = Keeper(KEY, MemoryAnswers())
     seeds = {"a": sealed("a"), "b": sealed("b", bytes(32))}
-    expected = mask_of(SEED, 5, 3, 8) + mask_of(bytes(32), 5, 3, 8)
+    expected = expand_seed(SEED, 5, 3, 8) + expand_seed(bytes(32), 5, 3, 8)
     assert keeper.masks(question(seeds, first=5, count=3)) == expected.tobytes()
 
 
@@ -138,7 +138,7 @@ def test_the_keeper_leaves_the_noise_that_clients_were_promised_in_the_sum():
         assert keeper.masks(asked) == answer.tobytes(), "asked again"
         part = question(seeds, nonce=nonce, noise=sigma, first=7_000, count=100)
         assert keeper.masks(part) == answer[7_000:7_100].tobytes()
-        noise[nonce] = (2 * mask_of(SEED, 0, count, 8) - answer).view(np.int64).astype(np.float64)
+        noise[nonce] = (2 * expand_seed(SEED, 0, count, 8) - answer).view(np.int64).astype(np.float64)
     one, other = noise.values()
     assert 0.97 < np.std(one) / sigma < 1.03
     assert abs(np.corrcoef(one, other)[0, 1]) < 0.05
@@ -162,7 +162,7 @@ def test_who_asks_for_less_noise_than_the_clients_were_promised_finds_their_seed
     ],
 )
 def test_the_keeper_opens_seeds_in_the_documented_contexts(changed, expected):
-    seeds = {"a": seal_seed(SEED, public_text(KEY), expected.format(CONTEXT["nonce"]).encode())}
+    seeds = {"a": seal_seed(SEED, encode_public_key(KEY), expected.format(CONTEXT["nonce"]).encode())}
     assert Keeper(KEY, MemoryAnswers()).unreadable(SeedsQuestion(**CONTEXT | changed, seeds=seeds)) == ()
 
 
