@@ -33,6 +33,7 @@ LAMBDA_RESERVED_VARIABLES: Final = ("AWS_", "LAMBDA_")  # prefixes that names in
 # AWS CloudFormation and IAM.
 STACK_NAME_CHARACTERS: Final = 128
 TEMPLATE_BYTES: Final = MIB
+STACK_LOOK_UPS: Final = 24  # uses of Fn::GetStackOutput; AWS has throttled 75 (aws/aws-cdk, issue 38010)
 TEMPLATE_SECTIONS: Final = {"Resources": 500, "Outputs": 200, "Parameters": 200, "Mappings": 200}
 LOGICAL_ID_CHARACTERS: Final = 255
 ROLE_POLICIES_CHARACTERS: Final = 10_240  # all inline policies of a role, without white space
@@ -104,6 +105,7 @@ SERVERLESS_NEW_ACCOUNT_CONCURRENCY: Final = 10  # of all endpoints together, unt
 SAGEMAKER_REALTIME_PAYLOAD_BYTES: Final = 25 * MIB
 SAGEMAKER_MODEL_SECONDS: Final = 60
 SAGEMAKER_TRAINING_SECONDS: Final = 28 * 86_400  # the longest a training job may run
+TRAINING_FINISH_SECONDS: Final = 1_800  # after `max_seconds`, for a job to measure, export and upload its model
 
 # The JSON body of a request without an image. Parsing a million unknown fields would take more memory than a function has.
 MESSAGE_BYTES: Final = 64 * KIB

@@ -252,14 +252,14 @@ def _exists(clients: _Clients, bucket: str, key: str) -> bool:
 
 
 def _content(source: Path, packaging: str) -> bytes:
-    """Return a file's content, or a folder as a reproducible zip file."""
+    """Return a file's content, or a folder as a zip file without times."""
     if packaging == "file":
         return source.read_bytes()
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for path in sorted(path for path in source.rglob("*") if path.is_file()):
             info = zipfile.ZipInfo(path.relative_to(source).as_posix(), EPOCH)
-            info.external_attr = (0o100755 if path.stat().st_mode & 0o100 else 0o100644) << 16
+            info.external_attr = path.stat().st_mode << 16  # as the CDK's command line does
             info.compress_type = zipfile.ZIP_DEFLATED
             archive.writestr(info, path.read_bytes())
     return buffer.getvalue()

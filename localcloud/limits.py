@@ -56,3 +56,6 @@ SAGEMAKER_SERVERLESS_PAYLOAD_BYTES: Final = 4 * MIB
 SAGEMAKER_REALTIME_PAYLOAD_BYTES: Final = 25 * MIB
 SAGEMAKER_MODEL_SECONDS: Final = 60
 SAGEMAKER_MESSAGE_CHARACTERS: Final = 2_048  # of a ModelError's Message and OriginalMessage
+
+#: Uses of Fn::GetStackOutput in a template that AWS has throttled (aws/aws-cdk, issue 38010).
+THROTTLED_LOOK_UPS: Final = 75

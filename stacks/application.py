@@ -150,15 +150,17 @@ def add_stacks(
         keep_updates_days=settings.keep_updates_days,
         memory=settings.memory,
     )
-    endpoints = InferenceStack(
-        app, f"{prefix}EdgetrainInference", storage=storage, serving=settings.serving, artifacts=artifacts
-    )
+    endpoints = None
+    if settings.serving.is_deployed:
+        endpoints = InferenceStack(
+            app, f"{prefix}EdgetrainInference", storage=storage, serving=settings.serving, artifacts=artifacts
+        )
     central = CentralStack(
         app,
         f"{prefix}EdgetrainCentral",
         settings=settings.central,
         storage=storage,
-        inference=endpoints.inference,
+        endpoints=endpoints,
         federated=federated.state_machine,
         target=target,
         archives=archives,
@@ -172,7 +174,7 @@ def add_stacks(
         storage=storage,
         publisher=stored.publisher,
         identity=identity,
-        inference=endpoints.inference,
+        endpoints=endpoints,
         federated=federated,
         target=target,
         archives=archives,
@@ -184,7 +186,7 @@ def add_stacks(
         federated=federated,
         central=central,
         edge=edge,
-        inference=endpoints.inference,
+        endpoints=endpoints,
     )
     # Each of these is the last stack of a deployment that `edgetrain setup` can finish.
     for last, options in ((federated, ""), (edge, " --operator NAME"), (observability, " --operator NAME")):

@@ -1,9 +1,8 @@
 """Central training: the resources for SageMaker, and for the resulting models. This stack owns no data and can be deleted at any time."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from aws_cdk import CfnOutput, Stack
 from aws_cdk import aws_events as events
@@ -27,10 +26,9 @@ from edgetrain.support.grants import Access, Objects, Rows
 from stacks.central_settings import CentralSettings
 from stacks.constructs.central_workflow import CentralFunctions, CentralWorkflow
 from stacks.constructs.notebook_instance import NotebookInstance
-from stacks.inference import Inference
+from stacks.inference import InferenceStack, look_up_endpoints
 from stacks.packaging.serving import ServingArtifacts
 from stacks.project import LAMBDAS
-from stacks.references import weak
 
 #: The target in the Dockerfile.
 TARGET: Final = "train"
@@ -56,6 +54,8 @@ TRAINING, SCORED, PROMOTION, OUTCOME, REPORT = (
     )
 )
 JOBS: Final = "jobs/*"
+#: SageMaker deletes in S3 what a job deletes in its folder.
+CHECKPOINTS: Final = "jobs/*/checkpoints/*"
 ARCHIVES: Final = "jobs/*/model.tar.gz"
 VERSIONS: Final = "models/*"
 VERSION_FILES: Final = tuple(f"models/*/{name}" for name in (keys.MANIFEST_FILE, keys.SPEC_FILE))
@@ -131,7 +131,7 @@ class CentralStack(Stack):
         *,
         storage: Storage,
         settings: CentralSettings,
-        inference: Inference,
+        endpoints: InferenceStack | None,
         federated: sfn.StateMachine,
         target: Target,
         archives: LayerArchives,
@@ -146,8 +146,7 @@ class CentralStack(Stack):
             image = ContainerImage.ready(self, settings.image_uri)
         job_role = self._job_role(storage, image)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
-        endpoints = tuple(weak(endpoint.arn) for endpoint in (*inference.endpoints.values(), inference.shared))
-        names: Mapping[str, Any] = {task: weak(endpoint.name) for task, endpoint in inference.endpoints.items()}
+        inference = look_up_endpoints(self, endpoints)
         own = {
             "StartTraining": {
                 "TRAINING_IMAGE": image.uri,
@@ -156,12 +155,12 @@ class CentralStack(Stack):
                 "TRAINING_GPUS": "yes" if settings.trains_on_gpus else "no",
                 **({} if storage.key is None else {"TRAINING_KEY_ARN": storage.key.key_arn}),
             },
-            "PromoteModel": {"ENDPOINTS": self.to_json_string(names), "SHARED_ENDPOINT": weak(inference.shared.name)},
+            "PromoteModel": inference.make_environment(self),
         }
         states = {
             state: replace(
                 spec,
-                access=replace(spec.access, endpoints=endpoints) if state == "PromoteModel" else spec.access,
+                access=replace(spec.access, endpoints=inference.arns) if state == "PromoteModel" else spec.access,
                 environment=own.get(state, {}),
             )
             for state, spec in STATES.items()
@@ -190,10 +189,10 @@ class CentralStack(Stack):
             CfnOutput(self, "NotebookOutput", value=notebook.name).override_logical_id("NotebookInstanceName")
 
     def _job_role(self, storage: Storage, image: ContainerImage) -> iam.Role:
-        """Return the rights of a job: read data sets, initial weights and tasks' files, and write below jobs/."""
+        """Return the rights of a job: read data sets, initial weights and tasks' files, write below jobs/, and delete checkpoints."""
         access = Access(
             data=Objects(reads=(DATA_SETS,)),
-            models=Objects(reads=(JOBS, WEIGHTS, TASKS), writes=(JOBS,), writes_parts=(JOBS,)),
+            models=Objects(reads=(JOBS, WEIGHTS, TASKS), writes=(JOBS,), writes_parts=(JOBS,), deletes=(CHECKPOINTS,)),
         )
         return SageMakerRole(
             self,

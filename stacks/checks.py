@@ -78,7 +78,14 @@ def resolved(value: Any) -> Any:
     match value:
         case {"Fn::Join": [separator, list(parts)]}:
             return str(separator).join(str(resolved(part)) for part in parts)
-        case {"Ref": _} | {"Fn::GetAtt": _} | {"Fn::ImportValue": _} | {"Fn::GetStackOutput": _} | {"Fn::Sub": _}:
+        case (
+            {"Ref": _}
+            | {"Fn::GetAtt": _}
+            | {"Fn::ImportValue": _}
+            | {"Fn::GetStackOutput": _}
+            | {"Fn::Sub": _}
+            | {"Fn::Select": _}
+        ):
             return REFERENCE
         case dict():
             return {key: resolved(item) for key, item in value.items()}
@@ -103,6 +110,11 @@ def _of_template(stack: Synthesised) -> Iterator[str]:
         yield "the stack's name: expected letters, digits and hyphens, a letter first"
     yield from _most("the length of the stack's name", len(stack.name), limits.STACK_NAME_CHARACTERS)
     yield from _most("the template", stack.size, limits.TEMPLATE_BYTES, " bytes")
+    if (count := json.dumps(stack.template).count('"Fn::GetStackOutput"')) > limits.STACK_LOOK_UPS:
+        yield (
+            f"it looks up other stacks' outputs {count} times, which AWS may throttle: expected at most {limits.STACK_LOOK_UPS}; "
+            "use stacks.references.look_up"
+        )
     for section, most in limits.TEMPLATE_SECTIONS.items():
         yield from _most(f"the number of {section}", len(stack.template.get(section, {})), most)
     for logical_id in stack.template["Resources"]:

@@ -25,7 +25,7 @@ from stacks.constructs.web_client import WebClient
 from stacks.constructs.web_site import WebSettings, WebSite
 from stacks.federated import FederatedStack
 from stacks.identity import Identity
-from stacks.inference import Inference
+from stacks.inference import InferenceStack, look_up_endpoints
 from stacks.project import LAMBDAS
 from stacks.routes.devices import AUTHORISER, device_authoriser
 from stacks.routes.functions import FUNCTIONS, RouteFunctions
@@ -85,14 +85,14 @@ class EdgeStack(Stack):
         storage: Storage,
         publisher: kms.IKey,
         identity: Identity,
-        inference: Inference,
+        endpoints: InferenceStack | None,
         federated: FederatedStack,
         target: Target,
         archives: LayerArchives,
         lambdas: Path = LAMBDAS,
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: the API and the web app")
-        self.add_stack_dependency(federated, "its outputs are read by name")
+        inference = look_up_endpoints(self, endpoints)
         sign_in_url = identity.domain.base_url()
         layers = Layers(self, "Layers", target=target, archives=archives, extra="pictures")
         api = HttpApi(self, "Http", cors_origins=settings.cors_origins, key=storage.key)

@@ -5,7 +5,7 @@ The template does not contain the *version* that an endpoint serves (docs/adr/00
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from aws_cdk import CfnOutput, Stack
@@ -17,6 +17,7 @@ from edgetrain.cdk.served_endpoint import TARGET, ServedEndpoint
 from edgetrain.cdk.storage import Storage
 from edgetrain.deployment.naming import SHARED_ENDPOINT, endpoint_id
 from stacks.packaging.serving import ServingArtifacts
+from stacks.references import look_up
 from stacks.serving import Serving
 
 #: The version under which a model that comes with the template is registered (training_jobs/serve/versions.py).
@@ -33,10 +34,25 @@ class Endpoint(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Inference:
-    """The interface for stacks that call endpoints: task -> its own endpoint, and the one for all other tasks."""
+    """The endpoints as one stack knows them: task -> its own endpoint, and the one for all other tasks. By default there are none."""
 
-    endpoints: Mapping[str, Endpoint]
-    shared: Endpoint
+    endpoints: Mapping[str, Endpoint] = field(default_factory=dict)
+    shared: Endpoint | None = None
+
+    @property
+    def all(self) -> list[Endpoint]:
+        """The tasks' own endpoints, and then the shared one."""
+        return [*self.endpoints.values(), *([] if self.shared is None else [self.shared])]
+
+    @property
+    def arns(self) -> tuple[str, ...]:
+        """The ARNs of all endpoints."""
+        return tuple(endpoint.arn for endpoint in self.all)
+
+    def make_environment(self, stack: Stack) -> dict[str, str]:
+        """Return the variables that name the endpoints for a function of this stack."""
+        names = stack.to_json_string({task: endpoint.name for task, endpoint in self.endpoints.items()})
+        return {"ENDPOINTS": names, **({} if self.shared is None else {"SHARED_ENDPOINT": self.shared.name})}
 
 
 class InferenceStack(Stack):
@@ -81,7 +97,17 @@ class InferenceStack(Stack):
             self._output(f"{name}Endpoint", endpoint.name)
             if name.lower() != task:
                 self._output(f"{name}Task", task)
-        self.inference = Inference(endpoints=endpoints, shared=Endpoint(shared.name, shared.arn, None))
+        self.endpoints, self.shared = endpoints, Endpoint(shared.name, shared.arn, None)
 
     def _output(self, name: str, value: str) -> None:
         CfnOutput(self, f"{name}Name", value=value).override_logical_id(name)
+
+
+def look_up_endpoints(reader: Stack, source: InferenceStack | None) -> Inference:
+    """Return the endpoints of a stack for another one. `source` is None in a deployment without endpoints."""
+    if source is None:
+        return Inference()
+    every = (*source.endpoints.values(), source.shared)
+    found = look_up(reader, source, (value for endpoint in every for value in (endpoint.name, endpoint.arn)))
+    *own, shared = (Endpoint(found[name], found[arn], first) for name, arn, first in every)
+    return Inference(endpoints=dict(zip(source.endpoints, own, strict=True)), shared=shared)

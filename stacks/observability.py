@@ -1,7 +1,6 @@
 """Monitoring of the application: alarms, the dashboard, and the alarms' recipients. This stack can be deleted at any time."""
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, Self
 
@@ -11,7 +10,6 @@ from aws_cdk import aws_sns as sns
 from aws_cdk import aws_sns_subscriptions as subscriptions
 from constructs import Construct, Node
 
-from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.errors import UsageError
 from stacks.central import CentralStack
 from stacks.constructs.alarms import Alarms
@@ -19,8 +17,8 @@ from stacks.constructs.dashboard import Dashboard
 from stacks.constructs.metrics import Api, Endpoint, Federation, Watched, WatchedFunction, Workflow
 from stacks.edge import EdgeStack
 from stacks.federated import FederatedStack
-from stacks.inference import Inference
-from stacks.references import weak, weak_name
+from stacks.inference import InferenceStack, look_up_endpoints
+from stacks.references import look_up
 
 TOPIC_ARN: Final = re.compile(r"arn:aws[a-z-]*:sns:[a-z0-9-]+:\d{12}:[A-Za-z0-9_-]{1,256}")
 EMAIL: Final = re.compile(r"[^@\s,]{1,64}@[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)+")
@@ -65,32 +63,34 @@ class ObservabilityStack(Stack):
         federated: FederatedStack,
         central: CentralStack,
         edge: EdgeStack,
-        inference: Inference,
+        endpoints: InferenceStack | None,
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: alarms and the dashboard")
+        inference = look_up_endpoints(self, endpoints)
+        of_runs, runs_arn = self._look_up(federated, federated.state_machine.state_machine_arn)
+        of_trainings, trainings_arn = self._look_up(central, central.state_machine.state_machine_arn)
+        of_routes, api_id = self._look_up(edge, edge.api.api.api_id)
         watched = Watched(
-            federation=Federation(
-                namespace=federated.stack_name,
-                functions=_functions(federated.functions),
-                state_machine_arn=weak_name(federated.state_machine),
-            ),
-            central=Workflow(
-                namespace=central.stack_name,
-                functions=_functions(central.functions),
-                state_machine_arn=weak_name(central.state_machine),
-            ),
-            api=Api(
-                namespace=edge.stack_name,
-                functions=_functions(edge.functions),
-                api_id=weak_name(edge.api.api),
-                stage=edge.api.stage.stage_name,
-            ),
-            endpoints={task: Endpoint(name=weak(endpoint.name)) for task, endpoint in inference.endpoints.items()},
-            shared_endpoint=Endpoint(name=weak(inference.shared.name)),
+            federation=Federation(namespace=federated.stack_name, functions=of_runs, state_machine_arn=runs_arn),
+            central=Workflow(namespace=central.stack_name, functions=of_trainings, state_machine_arn=trainings_arn),
+            api=Api(namespace=edge.stack_name, functions=of_routes, api_id=api_id, stage=edge.api.stage.stage_name),
+            endpoints={task: Endpoint(name=endpoint.name) for task, endpoint in inference.endpoints.items()},
+            shared_endpoint=None if inference.shared is None else Endpoint(name=inference.shared.name),
         )
         alarms = Alarms(self, "Alarms", watched=watched, topic=self._topic(settings))
         dashboard = Dashboard(self, "Overview", watched=watched, alarms=alarms.all)
         CfnOutput(self, "DashboardName", value=dashboard.dashboard.dashboard_name).override_logical_id("Dashboard")
+
+    def _look_up(
+        self, source: FederatedStack | CentralStack | EdgeStack, caller: str
+    ) -> tuple[dict[str, WatchedFunction], str]:
+        """Return a stack's functions by name, and this stack's value for `caller`: the id of their state machine or API."""
+        names = {name: function.function.function_name for name, function in source.functions.items()}
+        found = look_up(self, source, (caller, *names.values()))
+        return {
+            name: WatchedFunction(name=found[names[name]], timeout_seconds=function.timeout.to_seconds())
+            for name, function in source.functions.items()
+        }, found[caller]
 
     def _topic(self, settings: ObservabilitySettings) -> sns.ITopic | None:
         if settings.alarm_topic_arn:
@@ -115,10 +115,3 @@ class ObservabilityStack(Stack):
         topic.add_subscription(subscriptions.EmailSubscription(settings.alarm_email))
         CfnOutput(self, "AlarmTopicArnOutput", value=topic.topic_arn).override_logical_id("AlarmTopicArn")
         return topic
-
-
-def _functions(functions: Mapping[str, LeastPrivilegeFunction]) -> dict[str, WatchedFunction]:
-    return {
-        name: WatchedFunction(name=weak_name(function.function), timeout_seconds=function.timeout.to_seconds())
-        for name, function in functions.items()
-    }

@@ -1,28 +1,42 @@
-"""References to values of other stacks without an export, which would tie the two stacks together (docs/adr/0011)."""
+"""Read values of other stacks without an export, which would tie the two stacks together (docs/adr/0011).
 
-from typing import cast
+CloudFormation calls `DescribeStacks` for each use of `Fn::GetStackOutput`, and throttles a stack with many. So several values share one
+output, which the reading stack looks up once and keeps in a parameter of Systems Manager.
+"""
 
-from aws_cdk import CfnResource, Fn, ReferenceStrength, Stack
-from constructs import IConstruct
+import hashlib
+import json
+from collections.abc import Iterable
+from typing import Final
+
+from aws_cdk import CfnOutput, Fn, Stack
+from aws_cdk import aws_ssm as ssm
+
+#: Values in one output. With ARNs of 120 characters it stays below 1,024.
+VALUES_PER_OUTPUT: Final = 8
+SEPARATOR: Final = ","
 
 
-def weak(value: str) -> str:
-    """Return a value of another stack that may disappear when that stack changes.
+def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, str]:
+    """Return, for each name or ARN of the stack `source`, the value that the stack `reader` uses in its place. Call it once for a pair.
 
-    A different kind of endpoint (serverless, instances) is a new endpoint. With an export, CloudFormation would refuse that
-    change while another stack uses the old one, and that stack cannot use the new one before the change.
+    The source may replace these resources, or be deleted. An output's name has a hash of its resources' logical ids, so that the reader's
+    template changes with them.
     """
-    return Stack.consume_reference(value, ReferenceStrength.WEAK)
-
-
-def weak_name(construct: IConstruct) -> str:
-    """Return the physical name (`Ref`) of a construct's own resource, as a weak reference."""
-    return weak(cast("CfnResource", construct.node.default_child).ref)
-
-
-def output_of(stack: Stack, name: str) -> str:
-    """Return an output of another stack by its name. It is as weak, and known before the synthesis, for cdk-nag's exceptions.
-
-    The stack that reads it must explicitly depend on the other one.
-    """
-    return Fn.get_stack_output(stack.stack_name, name)
+    reader.add_stack_dependency(source, "its outputs are read by name")
+    wanted, found = list(dict.fromkeys(values)), {}
+    for number, start in enumerate(range(0, len(wanted), VALUES_PER_OUTPUT)):
+        group = wanted[start : start + VALUES_PER_OUTPUT]
+        digest = hashlib.sha256(json.dumps(source.resolve(group)).encode()).hexdigest()
+        name = f"PublishOutput{digest[:8].upper()}"
+        if source.node.try_find_child(name) is None:
+            CfnOutput(source, name, value=Fn.join(SEPARATOR, group))
+        parameter = ssm.CfnParameter(
+            reader,
+            f"From{type(source).__name__}{number}",
+            type="String",
+            value=Fn.get_stack_output(source.stack_name, name),
+            description="Edgetrain: names from another stack, for this stack's template",
+        )
+        found |= dict(zip(group, Fn.split(SEPARATOR, parameter.attr_value, len(group)), strict=True))
+    return found

@@ -5,6 +5,7 @@
 -c shared_instance_type=...       the same for the shared endpoint
 -c serverless_memory=3072         MB
 -c serverless_concurrency=3       concurrent requests to each endpoint
+-c endpoints=no                   none at all, for an account without their quota
 -c image_uri=...                  a ready image, so that none is built (does not need Docker)
 
 All settings are checked during the synthesis.
@@ -36,6 +37,7 @@ class Serving:
     own: Capacity
     shared: Capacity
     image_uri: str | None = None
+    is_deployed: bool = True
 
 
 def serving_of(app: App) -> Serving:
@@ -63,6 +65,7 @@ def serving_of(app: App) -> Serving:
     )
     return Serving(
         tasks=tasks,
+        is_deployed=matching_setting(app.node, "endpoints", re.compile("yes|no"), "yes or no") != "no",
         own=on_instances("instance_type"),
         shared=on_instances("shared_instance_type"),
         image_uri=matching_setting(

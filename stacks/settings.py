@@ -19,6 +19,7 @@ KEYS: Final = frozenset(
     {
         *("target", "architecture", "encryption", "prefix"),
         *("serve", "serverless_memory", "serverless_concurrency", "instance_type", "shared_instance_type", "image_uri"),
+        "endpoints",
         *("training_instance_type", "training_image_uri", "retrain", "retrain_feedback", "notebook_instance_type"),
         *(
             "cors_origins",

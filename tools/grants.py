@@ -6,7 +6,17 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from tests.helpers.templates.reading import SITE, SITE_WITH_JOBS, SNAPSHOTS, STACKS, listed, short, statements, text
+from tests.helpers.templates.reading import (
+    SITE,
+    SITE_WITH_JOBS,
+    SNAPSHOTS,
+    STACKS,
+    follow_look_ups,
+    listed,
+    short,
+    statements,
+    text,
+)
 from tools import pages
 
 DOCS: Final = Path(__file__).parents[1] / "docs"
@@ -30,8 +40,12 @@ def table(stacks: Sequence[str]) -> str:
     return "\n".join([*HEAD, *rows])
 
 
+def _read_snapshot(stack: str) -> Any:
+    return json.loads((SNAPSHOTS / f"{stack}.json").read_text())
+
+
 def _resources(stack: str) -> dict[str, dict[str, Any]]:
-    found: dict[str, dict[str, Any]] = json.loads((SNAPSHOTS / f"{stack}.json").read_text())["Resources"]
+    found: dict[str, dict[str, Any]] = follow_look_ups(_read_snapshot(stack), _read_snapshot)["Resources"]
     return {short(name): resource for name, resource in found.items()}
 
 

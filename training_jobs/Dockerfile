@@ -12,6 +12,8 @@ RUN python -m pip install --no-cache-dir --no-deps --require-hashes -r requireme
 COPY edgetrain edgetrain
 COPY training_jobs training_jobs
 RUN python -m compileall -q edgetrain training_jobs
+# COPY keeps the modes of the builder's umask, and a serverless container does not run as the files' owner.
+RUN chmod -R u=rwX,go=rX .
 ENTRYPOINT ["python", "-m", "training_jobs"]
 CMD ["serve"]
 
@@ -25,6 +27,7 @@ RUN if [ -s requirements/owner.txt ]; then python -m pip freeze > requirements/k
 ENV NVIDIA_VISIBLE_DEVICES=all NVIDIA_DRIVER_CAPABILITIES=compute,utility
 COPY edgetrain edgetrain
 COPY training_jobs training_jobs
+RUN chmod -R u=rwX,go=rX .
 ENTRYPOINT ["python", "-m", "training_jobs.site"]
 CMD ["train"]
 
@@ -38,5 +41,6 @@ RUN python -m pip install --no-cache-dir --no-deps --require-hashes -r requireme
 COPY LICENSE LICENSE
 COPY edgetrain edgetrain
 COPY training_jobs training_jobs
+RUN chmod -R u=rwX,go=rX .
 ENTRYPOINT ["python", "-m", "training_jobs"]
 CMD ["train"]

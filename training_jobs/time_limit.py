@@ -1,11 +1,13 @@
-"""The time limit of a job.
+"""The time limit of a job's training.
 
-When it is reached SageMaker sends SIGTERM, and kills the container two minutes later. A job that ends by itself before that is complete,
-and its model becomes a version.
+An epoch that reaches the limit is interrupted, and the best one so far becomes the model. SageMaker's own limit should be later: when it
+is reached, SageMaker sends SIGTERM, kills the container two minutes later, and reports the job as stopped.
 """
 
+import _thread
 import os
 import signal
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -19,7 +21,7 @@ LAST_PART: Final = 0.9
 
 
 class TimeIsUp(Exception):
-    """The container will be killed in two minutes."""
+    """The training has reached its time limit."""
 
 
 class TimeLimit:
@@ -40,14 +42,21 @@ class TimeLimit:
 
     @contextmanager
     def epoch(self) -> Iterator[None]:
-        """Measure an epoch, and interrupt it when SageMaker signals that the time is up.
+        """Measure an epoch, and interrupt it when the time is up.
 
         Raises:
             TimeIsUp: the epoch cannot be completed.
         """
         began, self._standing = self.used, signal.signal(signal.SIGTERM, self._interrupt)
+        left = threading.TIMEOUT_MAX if self._seconds is None else self._seconds - began
+        timer = threading.Timer(left, _thread.interrupt_main, [signal.SIGTERM])  # which only calls a handler in Python
         try:
-            yield
+            timer.start()
+            try:
+                yield
+            finally:
+                timer.cancel()
+                timer.join()
         finally:
             signal.signal(signal.SIGTERM, self._standing)
         self._longest = max(self._longest, self.used - began)

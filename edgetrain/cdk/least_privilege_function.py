@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
-from aws_cdk import Duration, RemovalPolicy, Size, Stack
+from aws_cdk import Duration, RemovalPolicy, Size, Stack, Stage
 from aws_cdk import aws_iam as iam
 from aws_cdk import aws_lambda as lambda_
 from aws_cdk import aws_logs as logs
@@ -15,6 +15,7 @@ from edgetrain.cdk.access import FUNCTION_TRACES, NO_RESOURCE, acknowledge_acces
 from edgetrain.cdk.nag import acknowledge, acknowledge_resources
 from edgetrain.cdk.network import NETWORK_INTERFACES, Network
 from edgetrain.cdk.storage import Storage
+from edgetrain.deployment.packaging.archive import zip_folder
 from edgetrain.deployment.targets import Target
 from edgetrain.errors import UsageError
 from edgetrain.support.grants import Access
@@ -79,13 +80,14 @@ class LeastPrivilegeFunction(Construct):
         )
         if access and storage:
             acknowledge_access(access, self.role, storage)
+        cache = Path(cast("Stage", Stage.of(self)).asset_outdir, "handlers")
         self.function = lambda_.Function(
             self,
             "Function",
             description=f"Edgetrain: {kind} {name}",
             runtime=lambda_.Runtime(target.runtime, lambda_.RuntimeFamily.PYTHON),
             architecture=architecture_of(target),
-            code=lambda_.Code.from_asset(str(folder), exclude=["**/__pycache__", "**/*.pyc"]),
+            code=lambda_.Code.from_asset(str(zip_folder(folder, cache))),
             handler=HANDLER,
             layers=list(layers),
             role=self.role.without_policy_updates(),

@@ -10,7 +10,7 @@ from edgetrain.errors import PromotionFailed
 from edgetrain.judging.verdicts import verdict_on
 from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import find_record, read_record, write_record
-from edgetrain.stores.central.endpoints import SageMakerEndpoints
+from edgetrain.stores.central.endpoints import SageMakerEndpoints, no_endpoint
 from edgetrain.stores.central.promotions import Promotions
 
 
@@ -44,6 +44,8 @@ def promote_model(
     )
     if (ended := _ended(stores, began)) is not None:
         return ended
+    if endpoints.name_of(request.task) is None:
+        return began.model_copy(update={"state": "REJECTED", "why": str(no_endpoint(request.task))})
     try:
         promotions.test(endpoints, manifest)
     except PromotionFailed as error:

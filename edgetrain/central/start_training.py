@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from edgetrain import __version__, keys
+from edgetrain import __version__, keys, limits
 from edgetrain.central.gathering import AcceptedFeedback, count_training, with_feedback
 from edgetrain.central.instances import has_gpus
 from edgetrain.checks.data_and_program import import_command, other_model
@@ -29,8 +29,6 @@ from edgetrain.rounds.shared import Clock, RoundStores
 from edgetrain.stores.base import find_record, read_record, write_record
 from edgetrain.stores.current_task import find_job_archive, read_index, read_program
 
-#: A managed spot job may wait for capacity for as long as it may run, so its total limit is twice the run time.
-SPOT_WAIT: Final = 2
 #: Maximum length of a training job's name.
 NAME_CHARACTERS: Final = 63
 
@@ -144,7 +142,9 @@ def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) ->
     run_input, buckets = record.input, platform.bucket_names
     settings = {"task": run_input.task, "epochs": run_input.epochs, "batch_size": run_input.batch_size}
     settings |= {"learning_rate": run_input.learning_rate, "patience": run_input.patience, "mirror": run_input.mirror}
-    settings |= {"seed": run_input.seed, "max_seconds": run_input.max_seconds}
+    # A job that SageMaker stops has failed, so its limit is later than the program's own.
+    job_seconds = min(run_input.max_seconds + limits.TRAINING_FINISH_SECONDS, limits.SAGEMAKER_TRAINING_SECONDS)
+    settings |= {"seed": run_input.seed, "max_seconds": job_seconds - limits.TRAINING_FINISH_SECONDS}
     optional = {"model": run_input.model or record.model, "tune_backbone": run_input.tune_backbone}
     optional |= {"optimizer": run_input.optimizer}
     settings |= {name: value for name, value in optional.items() if value}
@@ -152,9 +152,9 @@ def job_request(record: TrainingRecord, index: DataIndex, platform: Platform) ->
     output = {"S3OutputPath": f"s3://{buckets['models']}/{keys.job_output(record.training_id)}"}
     if platform.key_arn is not None:  # SageMaker ignores the bucket's default key, so checkpoints need it here too
         output["KmsKeyId"] = platform.key_arn
-    stopping = {"MaxRuntimeInSeconds": run_input.max_seconds}
-    if run_input.spot:
-        stopping["MaxWaitTimeInSeconds"] = SPOT_WAIT * run_input.max_seconds
+    stopping = {"MaxRuntimeInSeconds": job_seconds}
+    if run_input.spot:  # it may wait for capacity for as long as it may train
+        stopping["MaxWaitTimeInSeconds"] = job_seconds + run_input.max_seconds
     return {
         "TrainingJobName": record.job_name,
         "AlgorithmSpecification": {

@@ -546,7 +546,9 @@ class Deployment:
     def _check_endpoint(self, task: str) -> None:
         outputs = self._session.federation.outputs
         if task not in outputs.endpoints and outputs.shared_endpoint is None:
-            raise NotDeployed(f"task {task!r} has no endpoint in this cloud: deploy all stacks with `cdk deploy --all`")
+            raise NotDeployed(
+                f"task {task!r} has no endpoint in this cloud: run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`"
+            )
 
     def _first_metric(self, task: object) -> str | None:
         known = self._session.imported.get(task) if isinstance(task, str) else None

@@ -223,6 +223,9 @@ class StatusDocument(Document):
     data_dir: str | None = None
     stacks: dict[str, str] = Field(default_factory=dict, description="Stack name -> CloudFormation's status.")
     accounts: tuple[AccountDocument, ...] = Field(default=(), description="Additional accounts of the embedded cloud.")
+    not_deployed: dict[str, str] = Field(
+        default_factory=dict, description="A part that is not deployed -> the command that adds it on AWS."
+    )
 
 
 class SetupDocument(Document):
@@ -239,6 +242,9 @@ class SetupDocument(Document):
     operator: str | None = Field(description="The operator's name, if one was given.")
     password: str | None = Field(
         description="The operator's generated password, which is not stored; null if the account existed."
+    )
+    not_deployed: dict[str, str] = Field(
+        default_factory=dict, description="A part that is not deployed -> the command that adds it on AWS."
     )
 
 

@@ -7,6 +7,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from werkzeug.datastructures import MultiDict
 
+from localcloud import limits
 from localcloud.cloudformation import views
 from localcloud.cloudformation.callers import TakeRole, as_caller, as_role
 from localcloud.cloudformation.errors import StackError, invalid
@@ -123,9 +124,9 @@ class CloudFormationApi:
 
     def _template(self, params: Params) -> Template:
         if body := params.get("TemplateBody"):
-            return Template.parse(body)
+            return _refuse_throttled(Template.parse(body))
         if url := params.get("TemplateURL"):
-            return Template.parse(self._download(url))
+            return _refuse_throttled(Template.parse(self._download(url)))
         if params.get("UsePreviousTemplate") or "StackName" in params:
             wanted = self.stacks.get(params["StackName"]).wanted
             if wanted is not None:
@@ -280,3 +281,12 @@ class CloudFormationApi:
         if not users:
             raise invalid(f"Export '{name}' is not imported by any stack.")
         return {"Imports": users}
+
+
+def _refuse_throttled(template: Template) -> Template:
+    """Return a new template, unless it looks up as many outputs as have made a deployment on AWS fail."""
+    if (count := template.body.count("Fn::GetStackOutput")) >= limits.THROTTLED_LOOK_UPS:
+        raise StackError(
+            "Throttling", f"Rate exceeded: each of the {count} uses of Fn::GetStackOutput calls DescribeStacks"
+        )
+    return template

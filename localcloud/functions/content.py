@@ -145,6 +145,10 @@ def _extract(archive: zipfile.ZipFile, folder: Path) -> None:
         if entry.is_dir():
             path.mkdir(parents=True, exist_ok=True)
             continue
+        if stat.S_IMODE(mode) and not mode & stat.S_IROTH:  # an archive from Windows has no modes
+            raise _invalid(
+                f"{entry.filename} has the mode {stat.S_IMODE(mode):o}, so Lambda's user may not read it: expected 644"
+            )
         path.parent.mkdir(parents=True, exist_ok=True)
         with archive.open(entry) as content:
             if stat.S_ISLNK(mode):

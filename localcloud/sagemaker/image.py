@@ -29,6 +29,17 @@ class ImageProgram:
     arguments: tuple[str, ...]
     context: Path
     variables: Mapping[str, str]
+    #: Whether a RUN of the Dockerfile sets the modes that COPY has kept.
+    sets_modes: bool = False
+
+    def check_readable(self) -> None:
+        """Raise `CannotRun` if a user who is not the files' owner, such as that of a serverless container, cannot read the program."""
+        for path in () if self.sets_modes else self.context.rglob("*"):
+            needed = 0o005 if path.is_dir() else 0o004
+            if path.stat().st_mode & needed != needed:
+                raise CannotRun(
+                    f"a serverless container may not read {path.relative_to(self.context)}: expected RUN chmod -R a+rX"
+                )
 
     def with_word(
         self,
@@ -81,7 +92,8 @@ def find_program(uri: str, images: Images) -> ImageProgram:
         raise CannotRun(str(error)) from error
     if program not in PYTHONS:
         raise CannotRun(f"the image's program is {program}: expected {' or '.join(sorted(PYTHONS))}")
-    return ImageProgram(tuple(arguments), image.context, environment(stage))
+    sets_modes = any(one.word == "RUN" and "chmod -R" in one.text for one in stage)
+    return ImageProgram(tuple(arguments), image.context, environment(stage), sets_modes)
 
 
 def _access(credentials: Credentials, endpoint_url: str) -> dict[str, str]:

@@ -92,6 +92,8 @@ def make_program(
     """
     try:
         program = find_program(variant.image, images)
+        if variant.is_serverless:
+            program.check_readable()
     except CannotRun as error:
         raise CannotServe(str(error)) from error
     _unpack(variant.model_data, scratch / "ml" / "model", partial(read_object, variant.role_arn))

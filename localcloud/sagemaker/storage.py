@@ -1,6 +1,7 @@
 """Access S3 with the permissions of a role, as SageMaker does."""
 
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final, Protocol
 
@@ -44,6 +45,10 @@ class Storage(Protocol):
 
     def store(self, path: Path, bucket: str, key: str, kms_key: str | None = None) -> None:
         """Upload a file, encrypted with a KMS key: the given one or S3's own, regardless of the bucket's default."""
+        ...
+
+    def delete(self, bucket: str, key: str) -> None:
+        """Delete an object, if it exists."""
         ...
 
 
@@ -95,13 +100,24 @@ class RoleStorage:
         """See `Storage`."""
         encrypted = {"ServerSideEncryption": "aws:kms"} | ({} if kms_key is None else {"SSEKMSKeyId": kms_key})
         named = {"Bucket": bucket, "Key": key}
+        with path.open("rb") as file, self._acting():
+            first = file.read(PART_BYTES)
+            if len(first) < PART_BYTES:
+                self._client("s3").put_object(**named, **encrypted, Body=first)
+            else:
+                self._store_parts(first, file, named, encrypted)
+
+    def delete(self, bucket: str, key: str) -> None:
+        """See `Storage`."""
+        with self._acting():
+            self._client("s3").delete_object(Bucket=bucket, Key=key)
+
+    @contextmanager
+    def _acting(self) -> Iterator[None]:
+        """Send the block's requests as the role, and convert their errors."""
         try:
-            with path.open("rb") as file, acting_as(self._role()):
-                first = file.read(PART_BYTES)
-                if len(first) < PART_BYTES:
-                    self._client("s3").put_object(**named, **encrypted, Body=first)
-                else:
-                    self._store_parts(first, file, named, encrypted)
+            with acting_as(self._role()):
+                yield
         except ClientError as error:
             refusal = error.response["Error"]
             raise StorageRefused(f"{refusal.get('Code')}: {refusal.get('Message')}") from error

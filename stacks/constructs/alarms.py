@@ -71,7 +71,8 @@ class Alarms(Construct):
                 **_of_endpoint(endpoint_id(task), f"the endpoint of {task}", endpoint),
                 **_of_scores(task, watched.api),
             }
-        specs |= _of_endpoint(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
+        if watched.shared_endpoint is not None:
+            specs |= _of_endpoint(SHARED_ENDPOINT, "the shared endpoint", watched.shared_endpoint)
         self.all = [self._alarm(name, spec, topic) for name, spec in specs.items()]
 
     def _alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:

@@ -110,7 +110,7 @@ def _functions(watched: Watched) -> list[cloudwatch.IWidget]:
 def _api(watched: Watched) -> list[cloudwatch.IWidget]:
     api = watched.api
     answers = [api.answers(metric, "Sum") for metric in ("Count", "4xx", "5xx")]
-    every = [*watched.endpoints.values(), watched.shared_endpoint]
+    every = [one for one in (*watched.endpoints.values(), watched.shared_endpoint) if one is not None]
     endpoints = [
         endpoint.metric(metric, "Sum")
         for endpoint in every
@@ -134,9 +134,10 @@ def _devices(watched: Watched) -> list[cloudwatch.IWidget]:
     )
 
 
-def _graph(title: str, metrics: Sequence[cloudwatch.IMetric]) -> cloudwatch.GraphWidget:
-    return cloudwatch.GraphWidget(title=title, left=list(metrics), period=PERIOD, height=HEIGHT)
+def _graph(title: str, metrics: Sequence[cloudwatch.IMetric]) -> cloudwatch.GraphWidget | None:
+    """Return a graph, or None if the deployment has none of its metrics."""
+    return cloudwatch.GraphWidget(title=title, left=list(metrics), period=PERIOD, height=HEIGHT) if metrics else None
 
 
-def _row(*widgets: cloudwatch.GraphWidget) -> list[cloudwatch.IWidget]:
-    return list(widgets)
+def _row(*widgets: cloudwatch.GraphWidget | None) -> list[cloudwatch.IWidget]:
+    return [widget for widget in widgets if widget is not None]

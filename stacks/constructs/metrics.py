@@ -198,4 +198,4 @@ class Watched:
     central: Workflow
     api: Api
     endpoints: Mapping[str, Endpoint]
-    shared_endpoint: Endpoint
+    shared_endpoint: Endpoint | None

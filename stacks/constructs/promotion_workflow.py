@@ -24,7 +24,6 @@ from edgetrain.deployment.targets import Target
 from edgetrain.support.grants import Access, Objects
 from edgetrain.support.key_patterns import MANIFESTS, ONNX_SPECS
 from stacks.inference import Inference
-from stacks.references import weak
 
 STATE: Final = "ServeVersion"
 SERVED: Final = (keys.served_pointer("*"),)
@@ -47,13 +46,9 @@ class PromotionWorkflow(Construct):
         super().__init__(scope, construct_id)
         access = Access(
             models=Objects(reads=(MANIFESTS, ONNX_SPECS, *SERVED), writes=SERVED),
-            endpoints=tuple(weak(endpoint.arn) for endpoint in (*inference.endpoints.values(), inference.shared)),
+            endpoints=inference.arns,
         )
-        names = {task: weak(endpoint.name) for task, endpoint in inference.endpoints.items()}
-        environment = {
-            "ENDPOINTS": Stack.of(self).to_json_string(names),
-            "SHARED_ENDPOINT": weak(inference.shared.name),
-        }
+        environment = inference.make_environment(Stack.of(self))
         spec = StateSpec(access=access, timeout_seconds=limits.PROMOTION_SECONDS, environment=environment)
         self.functions = state_functions(
             scope, {STATE: spec}, target=target, layers=layers, storage=storage, lambdas=lambdas

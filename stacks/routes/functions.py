@@ -26,7 +26,7 @@ from stacks.constructs.central_workflow import CENTRAL_MACHINE
 from stacks.constructs.promotion_workflow import PromotionWorkflow
 from stacks.federated import FederatedStack
 from stacks.inference import Inference
-from stacks.references import output_of, weak
+from stacks.references import look_up
 
 #: The order of the template, which keeps its snapshot comparable. A new function needs no entry: it comes last.
 ORDER: Final = (
@@ -90,12 +90,10 @@ class RouteFunctions:
 
     def _access(self, spec: Function) -> Access:
         """Return the function's own grants, with those on endpoints and on executions."""
-        endpoints = tuple(weak(one.arn) for one in self.inference.endpoints.values()) if spec.endpoints else ()
         if spec.endpoints == "invokes":  # it cannot read the images that it has stored
             stores = self.keeps_pictures and "PICTURES_BUCKET" in spec.variables
-            shared = weak(self.inference.shared.arn)
             return replace(
-                spec.access, data=Objects(writes=(INCOMING,) if stores else ()), endpoints=(*endpoints, shared)
+                spec.access, data=Objects(writes=(INCOMING,) if stores else ()), endpoints=self.inference.arns
             )
         machine, executions = self._machines[spec.machine]
         return replace(
@@ -120,9 +118,11 @@ class RouteFunctions:
     @cached_property
     def _machines(self) -> dict[str, tuple[str, str]]:
         """Return each state machine's ARN, if this stack knows it, and a pattern for those of its executions."""
-        own = self.promotion.state_machine
+        own, runs = self.promotion.state_machine, self.federated.state_machine
         machines = {
-            "FederatedTraining": [output_of(self.federated, f"StateMachine{part}") for part in ("Arn", "Name")],
+            "FederatedTraining": [
+                *look_up(self.stack, self.federated, (runs.state_machine_arn, runs.state_machine_name)).values()
+            ],
             "Promotion": [own.state_machine_arn, own.state_machine_name],
             # A reference would make the API depend on that stack. The generated name contains the construct's id.
             "CentralTraining": ["", f"*{CENTRAL_MACHINE}*"],
@@ -143,8 +143,8 @@ class RouteFunctions:
             STATE_TABLE: storage.state_table.table_name,
             CHANGES_TABLE: storage.state_table.table_name,
             "PICTURES_BUCKET": storage.data.bucket_name if self.keeps_pictures else None,
-            "ENDPOINTS": self.stack.to_json_string({task: weak(one.name) for task, one in endpoints.items()}),
-            "SHARED_ENDPOINT": weak(self.inference.shared.name),
+            "SHARED_ENDPOINT": None,
+            **self.inference.make_environment(self.stack),
             "FIRST_VERSIONS": json.dumps({task: one.first and one.first.version for task, one in endpoints.items()}),
             "FIRST_LABELS": json.dumps([one.first.model_dump(mode="json") for one in endpoints.values() if one.first]),
             "CLIENT_MEMORY_MB": str(self.federated.memory.client_mb),

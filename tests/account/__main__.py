@@ -57,7 +57,7 @@ def main(arguments: Sequence[str]) -> int:
         if options.tear_down is not None:
             return _tear_down(connection, options.tear_down)
         prefix = f"Test{secrets.token_hex(4)}"
-        where = _where(connection)
+        where = _where(connection, with_endpoints=not options.no_endpoints)
         if owner is not None:
             _check_second(owner, connection)
         if not _agreed(connection, owner, where, prefix, options):
@@ -76,10 +76,9 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--yes", action="store_true", help="do not ask (for scripts)")
     parser.add_argument("--most-dollars", type=float, default=1.0, metavar="DOLLARS", help="refuse to cost more (1)")
     parser.add_argument("--only", metavar="EXPRESSION", help="as pytest's -k: these tests alone")
+    parser.add_argument("--no-endpoints", action="store_true", help="leave out what needs Docker and serverless quota")
     parser.add_argument("--tear-down", metavar="PREFIX", help="delete what a session left that was killed")
-    parser.add_argument(
-        "--site-profile", metavar="PROFILE", help="a second account, for the tests of sites (they need Docker)"
-    )
+    parser.add_argument("--site-profile", metavar="PROFILE", help="a second account, for the tests of sites")
     parser.add_argument("--site-region", metavar="REGION", help="the region of its site; best another one")
     options = parser.parse_args(arguments)
     if bool(options.site_profile) != bool(options.site_region):
@@ -87,13 +86,15 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
     return options
 
 
-def _where(connection: Connection) -> str:
+def _where(connection: Connection, *, with_endpoints: bool = False) -> str:
     """Return the region, after checking that the account is ready for a deployment.
 
     Raises:
         UsageError: a region, credentials or the CDK's bootstrap stack is missing; the message says what to do.
     """
-    for finding in of_the_account(connection, Wanted(max_concurrency=1, serverless_concurrency=1)):
+    for finding in of_the_account(connection, Wanted(max_concurrency=1, serverless_concurrency=1, endpoints=1)):
+        if with_endpoints and "serverless" in finding.what and finding.level == "fail":
+            raise UsageError(f"{finding.what}: {finding.found}: request an increase, or pass --no-endpoints")
         if finding.what in NEEDED and finding.level == "fail":
             raise UsageError(f"{finding.what}: {finding.found}: {finding.do}")
     return str(connection.region or Session().region_name)
@@ -153,7 +154,7 @@ def _session(connection: Connection, where: str, prefix: str, options: argparse.
         os.environ["EDGETRAIN_CLOUD"] = CloudName.AWS  # for tests that run commands
     with signals_interrupt():
         try:
-            deploy(connection, prefix, bool(options.site_profile))
+            deploy(connection, prefix, with_site=bool(options.site_profile), with_endpoints=not options.no_endpoints)
             only = ["-k", options.only] if options.only else []
             ended = pytest.main(["-p", "no:cacheprovider", f"--timeout={TIMEOUT}", *only, PLACE], plugins=[recorder])
             code = {pytest.ExitCode.OK: DONE, pytest.ExitCode.INTERRUPTED: INTERRUPTED}.get(ended, FAILED)

@@ -6,12 +6,13 @@ from collections.abc import Mapping
 from edgetrain.deployment.naming import PREFIX_VARIABLE
 from edgetrain.deployment.node import node_environment
 from edgetrain.sdk.cloud.connection import Connection
+from edgetrain.sdk.cloud.outputs import MAIN_STACK
 from tests.helpers.project import ROOT
 
-#: The stack that the tests need. Its dependencies are deployed with it.
-WANTED = "EdgetrainFederated"
-#: With a second account: sites need the API.
-WANTED_BY_SITES = "EdgetrainEdge"
+#: The stack of the comparison on arm64. Its dependencies are deployed with it.
+ON_ARM = "EdgetrainFederated"
+#: Two endpoints with one request each, so that they fit beside another deployment more often.
+SMALL = {"serve": "objects", "serverless_concurrency": "1"}
 
 
 def arm_prefix(prefix: str) -> str:
@@ -19,16 +20,16 @@ def arm_prefix(prefix: str) -> str:
     return prefix.replace("Test", "Tarm", 1)
 
 
-def deploy(connection: Connection, prefix: str, with_site: bool = False) -> None:
+def deploy(connection: Connection, prefix: str, *, with_site: bool, with_endpoints: bool) -> None:
     """Deploy the stacks for the tests twice, as a user would: with this prefix on x86-64, and with `arm_prefix` on arm64.
 
     Raises:
         subprocess.CalledProcessError: the deployment failed; `remove` deletes its remains.
     """
-    wanted, context = (WANTED_BY_SITES, {"mask_keeper": "deploy"}) if with_site else (WANTED, {})
+    context = (SMALL if with_endpoints else {"endpoints": "no"}) | ({"mask_keeper": "deploy"} if with_site else {})
     for one, stack, settings in (
-        (prefix, wanted, context | {"architecture": "x86_64"}),
-        (arm_prefix(prefix), WANTED, {"architecture": "arm64"}),
+        (prefix, MAIN_STACK, context | {"architecture": "x86_64"}),
+        (arm_prefix(prefix), ON_ARM, {"architecture": "arm64"}),
     ):
         cdk_deploy(connection, one, stack, {"site": "none", **settings})
 

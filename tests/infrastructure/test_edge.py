@@ -92,7 +92,7 @@ OWN_SCOPES = {
     **dict.fromkeys(("ListFeedback", "GetFeedback", "ReviewFeedback"), "review"),
     **dict.fromkeys(("ListRuns", "GetRun", "GetRunDetails", "LaunchRun", "StopRun", "PlanRun"), "runs"),
     **dict.fromkeys(("WriteRunReport", "ListTrainings"), "runs"),
-    **dict.fromkeys(("ListModels", "ListModelVersions", "StartPromotion", "RollOutModel"), "release"),
+    **dict.fromkeys(("ListModels", "ListModelVersions", "StartPromotion", "RollOutModel", "DownloadModel"), "release"),
     **dict.fromkeys(("ListFleet", "ChangeFleet", "InviteToFleet", "ListChanges"), "fleet"),
 }
 FEEDBACK = {"SendFeedback", "ListFeedback", "GetFeedback", "ReviewFeedback"}
@@ -101,11 +101,13 @@ MANIFEST = "models/*/manifest.json"
 ONNX = "models/*/onnx.json"
 LABELS = ("models/*/detector.json", "models/*/task.json", "models/*/served.json")
 ROUND = tuple(f"runs/*/rounds/*/{name}.json" for name in ("cohort", "sealed", "closed", "evaluated", "reported"))
-EXECUTIONS = "arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${StateMachineName}:*"
+EXECUTIONS = (
+    "arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${TrainingFederatedTraining.Name}:*"
+)
 ENDPOINTS = {f"sagemaker:InvokeEndpoint ${{{task}ServerlessEndpoint}}" for task in ("Objects", "Detection", "Shared")}
 PROGRAMS = ("GetObject ${ModelsBucket.Arn}", "ListBucket ${ModelsBucket.Arn}")
 MODELS_OF_RUNS, UPDATES = "runs/*/globals/*.safetensors", "runs/*/rounds/*/updates/*.safetensors"
-ANSWERS = {f"states:SendTask{outcome} ${{StateMachineArn}}" for outcome in ("Success", "Heartbeat")}
+ANSWERS = {f"states:SendTask{outcome} ${{TrainingFederatedTraining}}" for outcome in ("Success", "Heartbeat")}
 COUNTS_UPDATES = {
     *(f"s3:{action} programs/*" if "List" in action else f"s3:{action}/programs/*" for action in PROGRAMS),
     *(f"s3:{action} ${{RunsBucket.Arn}}/{UPDATES}" for action in ("GetObject", "GetObjectVersion", "PutObject")),
@@ -180,7 +182,7 @@ GRANTS = {
         "s3:GetObject ${ModelsBucket.Arn}/programs/*/current.json",
         *(f"s3:ListBucket ${{ModelsBucket.Arn}} {prefix}" for prefix in ("programs/*", "programs/*/current.json")),
         "dynamodb:GetItem ${LedgerTable.Arn} RUNS",
-        "states:StartExecution ${StateMachineArn}",
+        "states:StartExecution ${TrainingFederatedTraining}",
         f"states:DescribeExecution {EXECUTIONS}",
     },
     "StopRun": {
@@ -196,7 +198,10 @@ GRANTS = {
         *(f"s3:ListBucket ${{ModelsBucket.Arn}} {key}" for key in (MANIFEST, "models/*")),
     },
     "ListModelVersions": {*reads("Models", MANIFEST, ONNX), "s3:ListBucket ${ModelsBucket.Arn} models/*"},
-    "DownloadModel": {"s3:GetObject ${ModelsBucket.Arn}/models/*", "s3:ListBucket ${ModelsBucket.Arn} models/*"},
+    "DownloadModel": {
+        *("s3:GetObject ${ModelsBucket.Arn}/models/*", "s3:ListBucket ${ModelsBucket.Arn} models/*"),
+        *(f"s3:GetObject ${{RunsBucket.Arn}}/{RUN}", f"s3:ListBucket ${{RunsBucket.Arn}} {RUN}"),
+    },
     "ListTasks": {f"s3:{action} programs/*" if "List" in action else f"s3:{action}/programs/*" for action in PROGRAMS},
     # Its role must be allowed to read the objects of the URLs that it signs.
     "GetNextTask": {
@@ -287,7 +292,7 @@ GRANTS = {
     "ListTrainings": {
         *reads("Runs", *(f"trainings/*/{name}.json" for name in ("training", "scored", "outcome"))),
         "s3:ListBucket ${RunsBucket.Arn} trainings/*",
-        f"states:DescribeExecution {EXECUTIONS.replace('${StateMachineName}', '*CentralTraining*')}",
+        f"states:DescribeExecution {EXECUTIONS.replace('${TrainingFederatedTraining.Name}', '*CentralTraining*')}",
     },
     # It writes nothing, reads no example, and cannot ask the mask keeper.
     "PlanRun": {
@@ -308,7 +313,7 @@ GRANTS = {
     "StartPromotion": {
         *reads("Models", MANIFEST, ONNX, SERVED),
         "states:StartExecution ${PromotionMachine}",
-        f"states:DescribeExecution {EXECUTIONS.replace('StateMachineName', 'PromotionMachine.Name')}",
+        f"states:DescribeExecution {EXECUTIONS.replace('TrainingFederatedTraining.Name', 'PromotionMachine.Name')}",
     },
     "ServeVersion": {
         *reads("Models", MANIFEST, ONNX, SERVED),

@@ -28,7 +28,10 @@ def test_the_stacks_are_called_otherwise_and_nothing_else(aws: Assembly, tmp_pat
         assert not any(f"{other}:" in written.replace(LONGEST + other, "") for other in STACKS)  # only its own exports
         setting = f'"{PREFIX_VARIABLE}={LONGEST} edgetrain setup'  # the next step finds these stacks
         assert '"edgetrain setup' not in written
-        without = (written.replace(setting, '"edgetrain setup').replace(LONGEST, ""), json.dumps(aws.template(stack)))
+        without = (
+            written.replace(setting, '"edgetrain setup').replace(LONGEST, ""),
+            json.dumps(aws.raw_template(stack)),
+        )
         one, other = (json.loads(ORIGIN.sub(r"\1", template_text)) for template_text in without)
         assert one == other
     check_assembly(prefixed.folder)  # names that are derived from a stack's name are still short enough

@@ -31,6 +31,7 @@ KINDS = {
         "AWS::StepFunctions::StateMachine",
     },
     CENTRAL: {
+        "AWS::SSM::Parameter",
         "AWS::IAM::Role",
         "AWS::Lambda::Function",
         "AWS::Lambda::LayerVersion",
@@ -50,6 +51,7 @@ KINDS = {
         "AWS::SageMaker::Model",
     },
     EDGE: {
+        "AWS::SSM::Parameter",
         "AWS::ApiGatewayV2::Api",
         "AWS::ApiGatewayV2::Authorizer",
         "AWS::ApiGatewayV2::Integration",
@@ -69,7 +71,7 @@ KINDS = {
         "AWS::S3::BucketPolicy",
         "AWS::StepFunctions::StateMachine",
     },
-    OBSERVABILITY: {"AWS::CloudWatch::Alarm", "AWS::CloudWatch::Dashboard"},
+    OBSERVABILITY: {"AWS::CloudWatch::Alarm", "AWS::CloudWatch::Dashboard", "AWS::SSM::Parameter"},
 }
 #: Rule -> the constructs on which its findings are accepted.
 ACCEPTED = {

@@ -346,7 +346,8 @@ def measure_as_detector(watched: Watched) -> None:
     as_detector(watched, run)
     kept.models.put(keys.model_file("toy", 1, keys.DETECTOR_FILE), b"{}")
     with watched.calls.of("EvaluateModel"):
-        record_quality(kept, watched.sessions, detections()[0], run, 2)
+        program = detections()[0]
+        record_quality(kept, watched.sessions, program, program.spec, run, 2)
         base_thresholds(kept.models, read_record(kept.runs, keys.run_record("next"), RunRecord))
 
 

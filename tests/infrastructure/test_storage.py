@@ -174,7 +174,7 @@ def test_outputs_name_the_resources_for_clients(aws: Assembly) -> None:
     named = {name: text(output["Value"]) for name, output in storage.items() if "Export" not in output}
     assert named == {name: f"${{{name}}}" for name in (*BUCKETS, "LedgerTable")} | {"PublisherKeyId": "${PublisherKey}"}
     # The other exports are for EdgetrainObservability, whose references are weak.
-    own = {name: text(output["Value"]) for name, output in federated.items() if not name.startswith("PublishOutputRef")}
+    own = {name: text(output["Value"]) for name, output in federated.items() if not name.startswith("PublishOutput")}
     machine = "TrainingFederatedTraining"
     assert own == {
         "StateMachineArn": f"${{{machine}}}",

@@ -18,6 +18,7 @@ from edgetrain.cli.demos.see_page import SeePage, open_tab
 from edgetrain.deployment import process
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import connect
+from edgetrain.sdk.cloud.outputs import LATER_STACKS, STACKS, read_stacks
 from edgetrain.sdk.runs.records import read_run
 from localcloud.proxies import reached_directly
 from tests.helpers.project import ROOT
@@ -51,7 +52,7 @@ def reader(account: Connection, tmp_path: Path) -> Reader:
     made = Reader.of("aws.md", tmp_path, tmp_path / "no-cloud")
     node = f"exec {shlex.quote(sys.executable)} -m edgetrain.deployment.node"
     programs = {
-        "docker": 'test "$1" = version',
+        "docker": 'test "$1" = version -o "$1" = buildx',
         "npm": f'PATH={shlex.quote(os.environ["PATH"])} {node} npm "$@"',
         "npx": f'AWS_ENDPOINT_URL={account.endpoint} PATH={shlex.quote(os.environ["PATH"])} {node} npx "$@"',
     }
@@ -80,14 +81,20 @@ def test_from_an_empty_account_to_a_round_and_a_detection_and_back(reader: Reade
     def in_the_consoles(printed: str) -> None:
         lines = dict(re.findall(r"^([A-Z][a-z ]+): +(.+)$", printed, re.MULTILINE))
         assert f"Input:         {lines['Input']}" in reader.page.read_text()
+        assert "To add central training, run `npx cdk deploy EdgetrainCentral`." in printed
+        assert sorted(read_stacks(account)[0]) == sorted(set(STACKS) - set(LATER_STACKS))
         start_rounds(account, lines["State machine"], lines["Input"])
         detect(lines["Web app"], lines["Operator"].split()[-1], reader.folder.parent)
 
-    printed = reader.follow(
-        instead={"deploy --all": "deploy --all --require-approval never", "remove": "remove --yes"},
-        after={"edgetrain app .": share_layers, SETUP: in_the_consoles},
-    )
-    next_step = re.findall(r"^\w+\.NextStep = .+$", printed["npx cdk deploy --all"], re.MULTILINE)[-1]
+    standing = os.umask(0o077)  # as on a hardened machine
+    try:
+        printed = reader.follow(
+            instead={"cdk deploy": "cdk deploy --require-approval never", "remove": "remove --yes"},
+            after={"edgetrain app .": share_layers, SETUP: in_the_consoles},
+        )
+    finally:
+        os.umask(standing)
+    next_step = re.findall(r"^\w+\.NextStep = .+$", printed["npx cdk deploy EdgetrainEdge"], re.MULTILINE)[-1]
     assert next_step in reader.page.read_text()
     assert "SUCCEEDED" in printed["edgetrain runs list --cloud aws"]
     assert json.loads((reader.folder / "model" / "manifest.json").read_text())["metrics"]["accuracy"] > 0.7

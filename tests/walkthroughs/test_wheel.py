@@ -195,7 +195,7 @@ def test_the_cdk_synthesises_a_customised_application(installation: Installation
     installation.run(
         "python", "-m", "edgetrain.deployment.node", "npx", "cdk", "synth", "--quiet", "-c", "target=host", folder=mine
     )
-    deployed = {path.read_text() for path in (mine / "cdk.out").glob("asset.*/handler.py")}
+    deployed = {zipfile.Path(path, "handler.py").read_text() for path in (mine / "cdk.out").glob("handlers/*.zip")}
     assert handler.read_text() in deployed
 
 

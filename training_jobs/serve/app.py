@@ -18,7 +18,16 @@ from edgetrain.prediction.reading import read_body
 from edgetrain.prediction.refusals import OTHER_TYPE, PICTURE_CODES, TOO_LARGE
 from training_jobs.serve.models import Log, Models, NotLoaded
 from training_jobs.serve.pool import Busy
-from training_jobs.serve.reading import ATTRIBUTES, JSON, Refused, Wishes, read_bytes, read_pictures, read_wishes
+from training_jobs.serve.reading import (
+    ATTRIBUTES,
+    IN_CONTENT_TYPE,
+    JSON,
+    Refused,
+    Wishes,
+    read_bytes,
+    read_pictures,
+    read_wishes,
+)
 
 #: The statuses of an input's errors; 400 for all others.
 STATUSES: Final = {TOO_LARGE: 413, OTHER_TYPE: 415, **dict.fromkeys(PICTURE_CODES, 413)}
@@ -59,8 +68,14 @@ class ServingApplication:
             return Response(status=200)
         began = time.monotonic()
         served: dict[str, Any] = {} if self._task is None else {"task": self._task}
+        repeated = IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
+        if repeated:
+            request.environ["CONTENT_TYPE"] = repeated.string[: repeated.start()]
+            request.environ.setdefault(f"HTTP_{ATTRIBUTES.upper().replace('-', '_')}", repeated[1])
         answer = self._invoked(request, served)
         answer.headers[ATTRIBUTES] = ";".join(f"{name}={value}" for name, value in served.items())
+        if repeated:
+            answer.content_type = f'{JSON}; attributes="{answer.headers[ATTRIBUTES]}"'
         milliseconds = round((time.monotonic() - began) * 1000, 1)
         self._log("invocation", **served, status=answer.status_code, ms=milliseconds, bytes=request.content_length)
         return answer

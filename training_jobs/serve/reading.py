@@ -15,6 +15,8 @@ from edgetrain.tables.reading import DATE_ORDERS, DECIMAL_MARKS, Reading
 PICTURES: Final = frozenset({"image/jpeg", "image/png", "application/x-image"})
 JSON: Final = "application/json"
 ATTRIBUTES: Final = "X-Amzn-SageMaker-Custom-Attributes"
+#: The attributes may also end the content type.
+IN_CONTENT_TYPE: Final = re.compile(r'; *attributes="([^"]*)"$')
 #: Attributes that take one of a few words.
 CHOICES: Final = {
     "format": ["detections"],

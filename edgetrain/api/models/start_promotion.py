@@ -17,13 +17,14 @@ from edgetrain.contracts import VersionPromotion
 from edgetrain.detection.baselines import worse_than_constant
 from edgetrain.errors import PromotionFailed, RequestRefused, TransientError
 from edgetrain.judging.comparison import compare_versions, warn_about
+from edgetrain.stores.central.endpoints import no_endpoint
 from edgetrain.stores.executions import Execution, Executions, fresh_run_id
 
 
 def start_promotion(
     catalogue: Catalogue,
     endpoints: Mapping[str, str],
-    shared: str,
+    shared: str | None,
     executions: Executions,
     now: Callable[[], datetime],
     request: Request,
@@ -36,6 +37,8 @@ def start_promotion(
     check_operator(request, "release")
     parameters(request)
     task, wanted = checked_task(request.path["task"]), read_body(request, PromotionRequest)
+    if (endpoint := endpoints.get(task, shared)) is None:
+        raise no_endpoint(task)
     manifest = catalogue.usable(task, wanted.version)
     if not wanted.force and (worse := worse_than_constant(manifest.metrics)) is not None:
         raise RequestRefused(
@@ -49,7 +52,7 @@ def start_promotion(
         id=fresh_run_id(task, now()),
         task=task,
         version=wanted.version,
-        endpoint=endpoints.get(task, shared),
+        endpoint=endpoint,
         before=catalogue.served_pointer(task),
         warning=warn_about(manifest, comparison),
     )

@@ -17,7 +17,7 @@ Try next, in {folder}:
   {node}npm ci --omit=dev               # the CDK's command line
   {node}npx cdk bootstrap               # once for each account and region
   edgetrain doctor --target aws   # what your AWS account and this machine lack
-  {node}npx cdk deploy --all            # to AWS; its last output names the next step
+  {node}npx cdk deploy EdgetrainEdge    # to AWS; its last output names the next step
 The Lambda functions are in lambdas/, the stacks in stacks/, the web app in web/."""
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from edgetrain.cli import console
+from edgetrain.cli.commands.status import show_not_deployed
 
 if TYPE_CHECKING:
     from edgetrain.sdk.deployment import Deployment
@@ -36,6 +37,7 @@ def setup(
         return
     for title, text in _lines(document).items():
         console.result_with_advice(f"{title + ':':<15}{text}")
+    show_not_deployed(document.not_deployed, is_aws=document.console_url is not None)
     if document.run_input is None:
         console.note("Task digits is in use without imported data, so the sample data were left out.")
         return

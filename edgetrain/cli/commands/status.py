@@ -1,5 +1,6 @@
 """`edgetrain status`: show the cloud that commands use, and its stacks."""
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,7 +14,10 @@ if TYPE_CHECKING:
 
 def status(*, cloud: CloudName, stack: str | None, data_dir: Path | None, as_json: bool) -> None:
     """Show the cloud that commands use, and its stacks."""
+    from edgetrain.sdk.cloud.outputs import list_later_commands
+
     document = look(cloud, data_dir, stack)
+    document = document.model_copy(update={"not_deployed": list_later_commands(document.stacks)})
     if as_json:
         console.emit(document)
         return
@@ -29,9 +33,16 @@ def status(*, cloud: CloudName, stack: str | None, data_dir: Path | None, as_jso
         console.result(f"process {document.pid}, data in {document.data_dir}")
     if document.stacks:
         console.table(("stack", "status"), list(document.stacks.items()))
+        show_not_deployed(document.not_deployed, is_aws=document.cloud == "aws")
     else:
         console.result(f"The application is not deployed in {find_connection(cloud, data_dir, stack).place()}.")
     _show_accounts(document)
+
+
+def show_not_deployed(commands: Mapping[str, str], *, is_aws: bool) -> None:
+    """Name each part that is not deployed, with the command that adds it."""
+    for what, command in commands.items():
+        console.note(f"To add {what}, run `{command if is_aws else 'edgetrain up'}`.")
 
 
 def _show_accounts(document: "StatusDocument") -> None:

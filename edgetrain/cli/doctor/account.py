@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from botocore.exceptions import BotoCoreError, ClientError
 
 from edgetrain import limits
-from edgetrain.cli.doctor import operators
+from edgetrain.cli.doctor import operators, serverless
 from edgetrain.cli.doctor.findings import Finding, fail, ok, warn
 from edgetrain.sdk.cloud.outputs import stack_names
 from edgetrain.stores.failures import code_of
@@ -33,9 +33,8 @@ SERVICES: Final = {
     "ecr": "api.ecr",
 }
 PARTITION: Final = "aws"
-#: Code of Lambda's quota of concurrent executions, and part of the name of SageMaker's quota of serverless concurrency.
+#: Code of Lambda's quota of concurrent executions.
 LAMBDA_QUOTA: Final = "L-B99A9384"
-SERVERLESS_QUOTA: Final = "total concurrency"
 QUOTAS_PER_PAGE: Final = 100
 #: Regions with serverless endpoints, according to AWS's documentation. SageMaker is available in more regions.
 SERVERLESS_REGIONS: Final = frozenset(
@@ -45,7 +44,6 @@ SERVERLESS_REGIONS: Final = frozenset(
         *("ap-northeast-1", "ap-northeast-2", "ap-northeast-3", "ap-southeast-1", "ap-southeast-2"),
     }
 )
-ON_INSTANCES: Final = "deploy with -c instance_type=ml.c5.large -c shared_instance_type=ml.c5.large, which costs money while it is deployed"
 HEALTHY: Final = ("CREATE_COMPLETE", "UPDATE_COMPLETE", "IMPORT_COMPLETE")
 
 Check = Callable[["Connection"], Iterator[Finding]]
@@ -162,14 +160,20 @@ def _lambda(connection: "Connection", max_concurrency: int) -> Iterator[Finding]
 
 def _sagemaker(connection: "Connection", wanted: Wanted) -> Iterator[Finding]:
     quotas = _sagemaker_quotas(connection, "list_service_quotas")
-    if _serverless_quota(quotas) is None or _training_quota(quotas, wanted.training_instance) is None:
+    needed = (serverless.find_quota(quotas, words) for words in (serverless.CONCURRENCY_QUOTA, serverless.NUMBER_QUOTA))
+    if None in (*needed, _training_quota(quotas, wanted.training_instance)):
         # The first list leaves out quotas without a value for this account.
         quotas = _sagemaker_quotas(connection, "list_aws_default_service_quotas") | quotas
     region = _session(connection).region_name
     if region not in SERVERLESS_REGIONS:
-        yield warn("serverless endpoints", f"{region} may not offer them", f"{ON_INSTANCES}, or choose another region")
-    yield _serverless(quotas, wanted)
+        yield warn(
+            "serverless endpoints",
+            f"{region} may not offer them",
+            f"{serverless.WITHOUT_SERVERLESS}, or choose another region",
+        )
     yield _training(quotas, wanted.training_instance)
+    others = serverless.list_other_concurrency(connection)
+    yield from serverless.check_quotas(quotas, others, wanted.endpoints + 1, wanted.serverless_concurrency)
 
 
 def _sagemaker_quotas(connection: "Connection", listing: str) -> dict[str, int]:
@@ -179,32 +183,8 @@ def _sagemaker_quotas(connection: "Connection", listing: str) -> dict[str, int]:
     return {quota["QuotaName"].lower(): int(quota["Value"]) for page in pages for quota in page["Quotas"]}
 
 
-def _serverless_quota(quotas: Mapping[str, int]) -> int | None:
-    return next((quota for name, quota in quotas.items() if SERVERLESS_QUOTA in name and "serverless" in name), None)
-
-
 def _training_quota(quotas: Mapping[str, int], instance: str) -> int | None:
     return quotas.get(f"{instance} for training job usage")
-
-
-def _serverless(quotas: Mapping[str, int], wanted: Wanted) -> Finding:
-    what, endpoints = "serverless concurrency", wanted.endpoints + 1
-    each = wanted.serverless_concurrency or max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // endpoints, 1)
-    asked_for = endpoints * each
-    value = _serverless_quota(quotas)
-    if value is None:
-        return warn(what, "the quota was not found", "check SageMaker's quotas in the AWS console")
-    found = f"{value} for all endpoints of the account; the application needs {asked_for} ({endpoints} x {each})"
-    if value >= asked_for:
-        return ok(what, found)
-    per_endpoint = value // endpoints
-    if per_endpoint:
-        less = f"deploy with -c serverless_concurrency={per_endpoint}"
-    elif value > 1:
-        less = "deploy with -c serve=objects -c serverless_concurrency=1"
-    else:
-        less = ON_INSTANCES
-    return fail(what, found, f"request an increase (Service Quotas, SageMaker), or {less}")
 
 
 def _training(quotas: Mapping[str, int], instance: str) -> Finding:
@@ -213,7 +193,7 @@ def _training(quotas: Mapping[str, int], instance: str) -> Finding:
         return warn(what, f"the quota for {instance} was not found", "check SageMaker's quotas in the AWS console")
     if value:
         return ok(what, f"{value} of {instance} at once")
-    do = f"request an increase (Service Quotas, SageMaker, `{instance} for training job usage`): central training fails without it"
+    do = f"request an increase (Service Quotas, SageMaker, `{instance} for training job usage`): only central training needs it"
     return warn(what, f"the quota for {instance} is 0", do)
 
 

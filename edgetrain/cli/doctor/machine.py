@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
@@ -67,21 +68,23 @@ def docker() -> Finding:
     """Check Docker, with which `cdk deploy` builds images."""
     do = (
         "needed to build the images for endpoints and training jobs: start Docker, or deploy with -c image_uri=... "
-        "-c training_image_uri=... (docs/deploying.md)"
+        "-c training_image_uri=..., or with -c endpoints=no (docs/deploying.md)"
     )
     program = os.environ.get("CDK_DOCKER") or "docker"
     path = shutil.which(program)
     if path is None:
         return warn("docker", f"{program} is not on the PATH", do)
+    run = partial(subprocess.run, capture_output=True, timeout=20, check=False)
     try:
-        done = subprocess.run([path, "version"], capture_output=True, text=True, timeout=20, check=False)
+        if run([path, "version"]).returncode:
+            return warn("docker", f"{path} is installed, but its daemon is not running", do)
+        if run([path, "buildx", "version"]).returncode:
+            return warn(
+                "docker", f"{path} has no buildx, which builds the images", "install it: apt-get install docker-buildx"
+            )
     except (OSError, subprocess.TimeoutExpired):
         return warn("docker", f"{path} does not respond", do)
-    return (
-        ok("docker", path)
-        if done.returncode == 0
-        else warn("docker", f"{path} is installed, but its daemon is not running", do)
-    )
+    return ok("docker", path)
 
 
 def bytecode() -> Finding:

@@ -34,6 +34,19 @@ def write_zip(entries: Mapping[str, bytes], destination: Path) -> None:
         raise
 
 
+def zip_folder(folder: Path, cache: Path) -> Path:
+    """Return a zip file in `cache` with a folder's files, without bytecode.
+
+    The CDK's own archive would have the modes of the builder's umask, and Lambda cannot read a file that only its owner may read.
+    """
+    files = (path for path in folder.rglob("*") if path.is_file() and path.suffix != ".pyc")
+    entries = {path.relative_to(folder).as_posix(): path.read_bytes() for path in files}
+    archive = cache / f"{digest(entries)[:16]}.zip"
+    if not archive.exists():
+        write_zip(entries, archive)
+    return archive
+
+
 def digest(entries: Mapping[str, bytes]) -> str:
     """Return the SHA-256 (hex) over paths and contents."""
     total = hashlib.sha256()

@@ -11,7 +11,7 @@ from botocore.exceptions import ClientError
 from edgetrain.deployment.naming import prefix_of
 from edgetrain.errors import NotDeployed, UsageError
 from edgetrain.sdk.cloud.connection import Connection
-from edgetrain.sdk.cloud.outputs import MASK_KEEPER, stack_names
+from edgetrain.sdk.cloud.outputs import MAIN_STACK, MASK_KEEPER, make_deploy_command, stack_names
 from edgetrain.sdk.documents import LogLine
 from edgetrain.stores.failures import code_of, translated
 
@@ -50,7 +50,8 @@ def log_groups(connection: Connection) -> dict[str, str]:
                 groups[named["state"]] = settings.get("LoggingConfig", {}).get("LogGroup", default)
     if not groups:
         raise NotDeployed(
-            f"the application is not deployed in {connection.place()}: deploy it with `edgetrain up` or, on AWS, `cdk deploy --all`"
+            f"the application is not deployed in {connection.place()}: deploy it with `edgetrain up` or, on AWS, "
+            f"`{make_deploy_command(MAIN_STACK)}`"
         )
     return dict(sorted(groups.items()))
 

@@ -1,7 +1,7 @@
 """Reads the stack outputs of the deployed application."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -29,6 +29,10 @@ STACKS = (
     "EdgetrainEdge",
     "EdgetrainObservability",
 )
+#: The stack that brings the main path with it: rounds, endpoints, the API and the web app.
+MAIN_STACK = "EdgetrainEdge"
+#: Stacks that a first deployment leaves out -> what they add.
+LATER_STACKS = {"EdgetrainCentral": "central training", "EdgetrainObservability": "alarms and a dashboard"}
 #: The stack of the mask keeper, which is only deployed if a setting asks for it, after the user pool.
 MASK_KEEPER = "EdgetrainMaskKeeper"
 #: Outputs that the CDK adds for references between the stacks.
@@ -120,11 +124,25 @@ def not_deployed(what: str, missing: Sequence[str], connection: "Connection | No
     With the connection that the outputs came from, the message names its account and region.
     """
     where = "this cloud" if connection is None else connection.place()
+    stack = "EdgetrainCentral" if list(missing) == ["CentralTrainingArn"] else MAIN_STACK
     it = "them" if what.endswith(" are") else "it"
     return NotDeployed(
         f"{what} not deployed in {where} (no {', '.join(missing)}): deploy {it} with `edgetrain up` or, on AWS, "
-        "`cdk deploy --all`"
+        f"`{make_deploy_command(stack)}`"
     )
+
+
+def make_deploy_command(stack: str) -> str:
+    """Return the command that deploys a stack of the application to AWS, with those that it needs."""
+    return f"npx cdk deploy {prefix_of()}{stack}"
+
+
+def list_later_commands(deployed: Collection[str]) -> dict[str, str]:
+    """Return what an application with these stacks lacks -> the command that adds it. Nothing if they are not the application's."""
+    prefix = prefix_of()
+    if prefix + STACKS[0] not in deployed:
+        return {}
+    return {what: make_deploy_command(stack) for stack, what in LATER_STACKS.items() if prefix + stack not in deployed}
 
 
 def _field(output: str) -> str:

@@ -6,6 +6,7 @@ from edgetrain.contracts.scopes import OPERATORS
 from edgetrain.errors import UserExists
 from edgetrain.sdk.cloud.connection import Connection
 from edgetrain.sdk.cloud.federation import Federation, connect
+from edgetrain.sdk.cloud.outputs import list_later_commands, read_stacks
 from edgetrain.sdk.cloud.web_site import Say, publish_site
 from edgetrain.sdk.data.builtin_data import own_data
 from edgetrain.sdk.data.importing import build_for, import_task, model_in_use
@@ -48,6 +49,7 @@ def set_up(connection: Connection, say: Say, operator: str | None = None) -> Set
         run_input=None if find_index(federation.data, SAMPLE_TASK) is None else sample_input(RunInput),
         registered_detector=registered,
         imported_digits=imported,
+        not_deployed=list_later_commands(read_stacks(connection)[0]),
         operator=operator,
         password=None if operator is None else invite_operator(sign_in, operator),
     )

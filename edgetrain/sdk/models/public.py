@@ -226,7 +226,8 @@ class Models:
             )
         if outputs.shared_endpoint is None:
             raise NotDeployed(
-                f"task {manifest.task!r} has no endpoint: deploy all stacks with `cdk deploy --all`, or call the construct's add_serving"
+                f"task {manifest.task!r} has no endpoint: run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`, "
+                "or call the construct's add_serving"
             )
         promotions = Promotions(s3=session.connection.client("s3"), bucket=outputs.models_bucket)
         live = find_live(models, manifest, read_served_pointer(models, manifest.task))

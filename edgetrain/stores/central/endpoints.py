@@ -179,22 +179,32 @@ class SageMakerEndpoints:
             )
         name = self.name_of(task)
         if name is None:
-            raise RequestRefused(
-                f"task {task} has no endpoint, and the deployment has no shared one: deploy it again",
-                code="task_not_found",
-            )
-        custom: Any = {"CustomAttributes": ";".join(attributes)} if attributes else {}
+            raise no_endpoint(task)
+        joined = ";".join(attributes)
+        custom: Any = {"CustomAttributes": joined} if attributes else {}
         try:
+            # No document of AWS says that serverless endpoints forward CustomAttributes, so the content types repeat them.
             reply = self._client.invoke_endpoint(
-                EndpointName=name, Body=body, ContentType=media_type, Accept=JSON, **custom
+                EndpointName=name, Body=body, ContentType=f'{media_type}; attributes="{joined}"', Accept=JSON, **custom
             )
-            return EndpointReply(reply["Body"].read(), _version(reply.get("CustomAttributes", "")))
+            named = reply.get("CustomAttributes") or reply.get("ContentType", "").partition('attributes="')[2].rstrip(
+                '"'
+            )
+            return EndpointReply(reply["Body"].read(), _version(named))
         except ReadTimeoutError as error:
             raise ServiceBusy("the endpoint did not respond in time", code="too_slow", retry_after=LATER) from error
         except (ConnectionError, HTTPClientError) as error:
             raise ServiceBusy(
                 "the endpoint cannot be reached", code="endpoint_unavailable", retry_after=LATER
             ) from error
+
+
+def no_endpoint(task: str) -> RequestRefused:
+    """Return the error for a deployment without endpoints."""
+    return RequestRefused(
+        f"task {task} has no endpoint: an operator can run `npx cdk deploy EdgetrainEdge` without `-c endpoints=no`",
+        code="task_not_found",
+    )
 
 
 def not_promoted(task: str) -> RequestRefused:

@@ -50,7 +50,7 @@ def _store(path: Path, place: Place, plan: Plan, storage: Storage) -> None:
 class Checkpoints:
     """Synchronises a folder with S3: downloads existing files at the start, and uploads new ones while the program runs.
 
-    A file is uploaded once it stays unchanged between two checks. Deleted files remain in S3.
+    A file is uploaded once it stays unchanged between two checks. A deleted file is deleted in S3, too.
     """
 
     def __init__(self, plan: Plan, base: Path, storage: Storage) -> None:
@@ -93,6 +93,8 @@ class Checkpoints:
         settled = {name: state for name, state in now.items() if self._seen.get(name) == state}
         self._seen = now
         self._copy(settled)
+        if settled == now:  # not before the files that replace them are there
+            self._delete_others(now)
 
     def finish(self) -> None:
         """Upload all remaining files.
@@ -102,7 +104,8 @@ class Checkpoints:
         """
         self.leave()
         if self._plan.checkpoints is not None:
-            self._copy(self._files())
+            self._copy(files := self._files())
+            self._delete_others(files)
 
     def _watch(self) -> None:
         while not self._left.wait(LOOK_SECONDS):
@@ -121,6 +124,16 @@ class Checkpoints:
                     state = path.stat()
                     sizes[path.relative_to(self._folder).as_posix()] = (state.st_mtime_ns, state.st_size)
         return sizes
+
+    def _delete_others(self, files: dict[str, tuple[int, int]]) -> None:
+        assert self._plan.checkpoints is not None  # noqa: S101 (the caller has checked it)
+        for name in self._copied.keys() - files.keys():
+            place = self._plan.checkpoints.below(name)
+            try:
+                self._storage.delete(place.bucket, place.key)
+            except StorageRefused as error:
+                raise OutputFailed(f"Unable to delete the checkpoint {place} ({error})") from error
+            del self._copied[name]
 
     def _copy(self, files: dict[str, tuple[int, int]]) -> None:
         assert self._plan.checkpoints is not None  # noqa: S101 (who calls has looked)

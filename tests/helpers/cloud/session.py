@@ -1,8 +1,6 @@
 """One embedded cloud for the session, with the application deployed as by `edgetrain up`, or the AWS account in `target.py`."""
 
-import io
 import sys
-import zipfile
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -20,6 +18,7 @@ from edgetrain.sdk.cloud.federation import Federation, connect
 from edgetrain.sdk.cloud.outputs import Outputs, read_stacks
 from edgetrain.sdk.models.pretrained import import_pretrained
 from edgetrain.sdk.users.sign_in import connect_sign_in
+from localcloud.tests.helpers.deployed_functions import zipped
 from tests.helpers.cloud.target import account, in_an_account
 from tests.helpers.project import ROOT
 
@@ -60,12 +59,8 @@ class Cloud:
 
 def put_code(connection: Connection, function: str, files: Mapping[str, str]) -> None:
     """Replace a function's code by these files (name -> text), and wait until it has them."""
-    buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w") as archive:
-        for name, text in files.items():
-            archive.writestr(name, text)
     client = connection.client("lambda")
-    client.update_function_code(FunctionName=function, ZipFile=buffer.getvalue())
+    client.update_function_code(FunctionName=function, ZipFile=zipped(files))
     client.get_waiter("function_updated_v2").wait(FunctionName=function)
 
 

@@ -116,9 +116,9 @@ def whole_allowance() -> Allowance:
     """
     with_site = bool(os.environ.get(SITE_PROFILE_VARIABLE))
     return (
-        Allowance(executions=56, rounds=112, trainings=740)
+        Allowance(executions=57, rounds=115, trainings=770)
         if with_site
-        else Allowance(executions=55, rounds=110, trainings=700)
+        else Allowance(executions=56, rounds=113, trainings=730)
     )
 
 

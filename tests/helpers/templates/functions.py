@@ -2,7 +2,7 @@
 
 #: These functions add to the record of changes, and cannot read it.
 RECORDING = {"ReviewFeedback", "LaunchRun", "StopRun", "StartPromotion", "RollOutModel"}
-RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport"}
+RECORDING |= {"InviteToFleet", "ChangeFleet", "EnrolDevice", "RemoveSite", "WriteRunReport", "DownloadModel"}
 
 
 #: State -> whether it runs training programs.
@@ -39,7 +39,7 @@ CENTRAL_FUNCTIONS = {
 }
 STATE_TABLE = {"DATA_BUCKET": "${DataBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 ROUNDS = {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
-MACHINE = {"STATE_MACHINE_ARN": "${StateMachineArn}"}
+MACHINE = {"STATE_MACHINE_ARN": "${TrainingFederatedTraining}"}
 WATCHING = {"LEDGER_TABLE": "${LedgerTable}", **MACHINE}
 FLEET = {"MODELS_BUCKET": "${ModelsBucket}", "LEDGER_TABLE": "${LedgerTable}"}
 #: Route -> whether it reads images, and its variables in addition to its name and log level.
@@ -71,7 +71,7 @@ ROUTES = {
     ),
     "GetLatestModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
     "ListModelVersions": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
-    "DownloadModel": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
+    "DownloadModel": (False, {"MODELS_BUCKET": "${ModelsBucket}", "RUNS_BUCKET": "${RunsBucket}"}),
     "ListTasks": (False, {"MODELS_BUCKET": "${ModelsBucket}"}),
     "GetNextTask": (False, ROUNDS),
     "AddHeartbeat": (False, ROUNDS),
@@ -87,7 +87,7 @@ ROUTES = {
     "AuthoriseDevice": (False, {"LEDGER_TABLE": "${LedgerTable}", "DEVICE_AUDIENCE": "${PublisherKey}"}),
     "GetOpenapi": (False, {"SIGN_IN_URL": "https://${PeopleSignIn}.auth.${AWS::Region}.amazoncognito.com"}),
     "GetRunDetails": (False, ROUNDS | STATE_TABLE),
-    "WriteRunReport": (False, {**ROUNDS, **STATE_TABLE, "STATE_MACHINE_ARN": "${StateMachineArn}"}),
+    "WriteRunReport": (False, {**ROUNDS, **STATE_TABLE, "STATE_MACHINE_ARN": "${TrainingFederatedTraining}"}),
     "ListTrainings": (False, {"RUNS_BUCKET": "${RunsBucket}"}),
     "PlanRun": (
         False,

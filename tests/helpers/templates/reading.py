@@ -2,8 +2,9 @@
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,7 @@ SITE, SITE_WITH_JOBS = "EdgetrainSite", "EdgetrainSiteWithJobs"
 SITES = (SITE, SITE_WITH_JOBS)
 #: CDK's logical ids end with eight hexadecimal digits, its exports name them and end with eight more.
 EXPORT = re.compile(
-    r"^(?:Edgetrain(?:Storage|Identity|Federated|MaskKeeper):Exports|Publish)Output(?:FnGetAtt|Ref)([A-Za-z]+?)[0-9A-F]{8}(Arn|EndpointName|Name)?[0-9A-F]{8}$"
+    r"^Edgetrain(?:Storage|Identity|Federated|MaskKeeper):ExportsOutput(?:FnGetAtt|Ref)([A-Za-z]+?)[0-9A-F]{8}(Arn|EndpointName|Name)?[0-9A-F]{8}$"
 )
 LOGICAL = re.compile(r"^([A-Za-z0-9]+?)[0-9A-F]{8}$")
 
@@ -31,6 +32,11 @@ class Assembly:
     folder: Path
 
     def template(self, stack: str) -> dict[str, Any]:
+        """Return a template, with the other stack's own value in place of each look-up."""
+        template = self.raw_template(stack)
+        return follow_look_ups(template, self.raw_template)
+
+    def raw_template(self, stack: str) -> dict[str, Any]:
         return json.loads((self.folder / f"{stack}.template.json").read_text())
 
     def resources(self, stack: str, kind: str) -> dict[str, dict[str, Any]]:
@@ -42,6 +48,25 @@ class Assembly:
         """Return the definition of the stack's state machine, with references as `${...}`."""
         (machine,) = self.resources(stack, "AWS::StepFunctions::StateMachine").values()
         return json.loads(text(machine["Properties"]["DefinitionString"]))
+
+
+def follow_look_ups(template: dict[str, Any], read_template: Callable[[str], dict[str, Any]]) -> Any:
+    """Replace each value of `stacks.references.look_up` by the reference in its own stack."""
+    read_template = cache(read_template)
+
+    def follow(node: Any) -> Any:
+        match node:
+            case {"Fn::Select": [index, {"Fn::Split": [",", {"Fn::GetAtt": [parameter, "Value"]}]}]}:
+                named = template["Resources"][parameter]["Properties"]["Value"]["Fn::GetStackOutput"]
+                value = read_template(named["StackName"])["Outputs"][named["OutputName"]]["Value"]
+                return value["Fn::Join"][1][index] if "Fn::Join" in value else value
+            case dict():
+                return {key: follow(value) for key, value in node.items()}
+            case list():
+                return [*map(follow, node)]
+        return node
+
+    return follow(template)
 
 
 def short(logical_id: str) -> str:
@@ -62,9 +87,7 @@ def text(value: Any) -> str:
             return template
         case {"Fn::Join": [separator, parts]}:
             return separator.join(map(text, parts))
-        case {"Fn::GetStackOutput": {"OutputName": "StateMachineArn" | "StateMachineName" as name}}:
-            return "${" + name + "}"
-        case {"Fn::ImportValue": name} | {"Fn::GetStackOutput": {"OutputName": name}}:
+        case {"Fn::ImportValue": name}:
             found = EXPORT.match(name)
             assert found, f"not an export that we know: {name}"
             return "${" + found.group(1) + ("." + found.group(2) if found.group(2) else "") + "}"

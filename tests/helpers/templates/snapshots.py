@@ -26,7 +26,7 @@ def masked(value: Any) -> Any:
 
 
 def snapshot(assembly: Assembly, stack: str) -> str:
-    template = masked(assembly.template(stack))
+    template = masked(assembly.raw_template(stack))
     for resource in template["Resources"].values():
         if resource["Type"] == "AWS::StepFunctions::StateMachine":
             resource["Properties"]["DefinitionString"] = masked(assembly.definition(stack))

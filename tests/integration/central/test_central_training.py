@@ -14,6 +14,7 @@ from edgetrain.sdk.runs.trainings import Trainings, connect_trainings, ended, fo
 from edgetrain.stores.base import read_record
 from edgetrain.tasks.registry import get_task
 from tests.helpers.cloud.session import Cloud
+from training_jobs.checkpoints import KEPT
 
 TASK, MODEL = "digits", "mlp"
 #: A learning rate too low to learn anything within an epoch.
@@ -102,3 +103,12 @@ def test_missing_inputs_are_reported_before_anything_costs_money(trainings, give
 def test_a_wrong_field_is_named(trainings):
     with pytest.raises(InvalidRunInput, match="epochs"):
         start_training(trainings, {"task": TASK, "epochs": 0})
+
+
+@pytest.mark.slow
+def test_a_training_that_reaches_its_time_limit_publishes_its_best_epoch(cloud, trainings):
+    document, printed = play(trainings, epochs=10_000, patience=0, batch_size=8, max_seconds=60, margin=1.0)
+    assert any(line.startswith("stopping ") and "60 seconds" in line for line in printed)
+    assert (document.status, pointer(cloud)) == ("PROMOTED", document.version)
+    kept = [*cloud.federation.models.keys(keys.job_checkpoints(document.training_id))]
+    assert 0 < len(kept) <= KEPT + 1 < len(document.history), "the job's role deletes earlier checkpoints"

@@ -37,7 +37,7 @@ def test_a_job_trains_on_all_clients_data(central):
     }
     assert started.job["HyperParameters"]["epochs"] == "3"
     assert started.job["ResourceConfig"]["InstanceType"] == PLATFORM.instance_type
-    assert started.job["StoppingCondition"] == {"MaxRuntimeInSeconds": 14_400}
+    assert started.job["StoppingCondition"] == {"MaxRuntimeInSeconds": 14_400 + 1_800}
     assert keys.trained_archive("first", "first").startswith(
         started.job["OutputDataConfig"]["S3OutputPath"].removeprefix("s3://m/") + "/first/"
     )
@@ -60,7 +60,8 @@ def test_a_detectors_job_trains_on_pictures_as_they_came(central):
 def test_spot_jobs_may_wait(central):
     job = central.start(spot=True, max_seconds=100, instance_type="ml.c5.large").job
     assert job["EnableManagedSpotTraining"] is True
-    assert job["StoppingCondition"] == {"MaxRuntimeInSeconds": 100, "MaxWaitTimeInSeconds": 200}
+    assert job["StoppingCondition"] == {"MaxRuntimeInSeconds": 1_900, "MaxWaitTimeInSeconds": 2_000}
+    assert job["HyperParameters"]["max_seconds"] == "100"
     assert job["ResourceConfig"]["InstanceType"] == "ml.c5.large"
 
 

@@ -21,6 +21,7 @@ from edgetrain.support.installation import install_command
 REGION = "eu-central-1"
 TRAINING = {"QuotaName": "ml.m5.xlarge for training job usage", "Value": 15.0}
 SERVERLESS = "Maximum total concurrency that can be allocated across all serverless endpoints"
+NUMBER = {"QuotaName": "Maximum number of serverless endpoints", "Value": 5.0}
 
 
 class Fake:
@@ -63,10 +64,11 @@ def fake_account(**changes: Any) -> Any:
             }
         },
         "servicequotas": {
-            "list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 10.0}, TRAINING]},
+            "list_service_quotas": {"Quotas": [{"QuotaName": SERVERLESS, "Value": 10.0}, NUMBER, TRAINING]},
             "list_aws_default_service_quotas": {"Quotas": []},
         },
         "cloudformation": {"describe_stacks": stack},
+        "sagemaker": {"list_endpoints": {"Endpoints": []}},
     }
     for name, answer in changes.items():
         service, call = name.split("__")
@@ -90,7 +92,7 @@ def test_a_good_account() -> None:
     assert {what: finding.level for what, finding in result.items()} == dict.fromkeys(
         (
             *("region", "credentials", "bootstrap", "lambda concurrency", "serverless concurrency"),
-            *("training instances", "stacks"),
+            *("number of serverless endpoints", "training instances", "stacks"),
         ),
         "ok",
     )
@@ -396,6 +398,40 @@ def test_without_the_functions_python_there_is_no_bytecode(monkeypatch) -> None:
     assert (result.level, "get no bytecode" in result.found, "python install 3.99" in result.do) == ("warn", True, True)
     monkeypatch.setattr(machine, "AWS_PYTHON", "{}.{}".format(*sys.version_info))
     assert machine.bytecode().level == "ok"
+
+
+@pytest.mark.parametrize(
+    ("own", "wanted", "remedies"),
+    [
+        ("abc", {}, [None, None]),
+        ("", {}, ["-c endpoints=no", "at most 1 in -c serve"]),
+        ("ab", {}, ["-c serverless_concurrency=2", None]),
+        ("abc", {"endpoints": 5}, [None, "at most 4 in -c serve"]),
+    ],
+)
+def test_endpoints_of_others_count_against_the_quotas(own, wanted, remedies) -> None:
+    outputs = [{"OutputKey": f"{name}Endpoint", "OutputValue": name} for name in own]
+    connection = fake_account(
+        cloudformation__describe_stacks={"Stacks": [{"StackStatus": "UPDATE_COMPLETE", "Outputs": outputs}]},
+        sagemaker__list_endpoints={"Endpoints": [{"EndpointName": name} for name in "abcd"]},
+        sagemaker__describe_endpoint=lambda **asked: {
+            "ProductionVariants": [
+                {} if asked["EndpointName"] == "d" else {"CurrentServerlessConfig": {"MaxConcurrency": 3}}
+            ]
+        },
+    )
+    result = found(connection, **wanted)
+    for what, remedy in zip(("serverless concurrency", "number of serverless endpoints"), remedies, strict=True):
+        assert result[what].level == ("ok" if remedy is None else "fail")
+        assert (remedy or "") in (result[what].do or "")
+
+
+@pytest.mark.parametrize(("script", "level"), [('test "$1" = version', "warn"), ("true", "ok")])
+def test_docker_needs_buildx(monkeypatch, tmp_path, script, level) -> None:
+    (program := tmp_path / "docker").write_text(f"#!/bin/sh\n{script}\n")
+    program.chmod(0o755)
+    monkeypatch.setenv("CDK_DOCKER", str(program))
+    assert (machine.docker().level, "has no buildx" in machine.docker().found) == (level, level == "warn")
 
 
 def test_docker_that_is_not_there(monkeypatch) -> None:

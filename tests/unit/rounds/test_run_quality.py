@@ -26,7 +26,8 @@ def ended(world: Federation, **given) -> tuple[RunQuality | None, Manifest]:
     run = world.record(keys.run_record(RUN), RunRecord)
     as_detector(world, run)
     for _ in range(2):
-        record_quality(world.stores, world.sessions, detections()[0], run, 1)
+        program = detections()[0]
+        record_quality(world.stores, world.sessions, program, program.spec, run, 1)
     published = publish_model(world.stores, PublishModelRequest(run_id=RUN))
     manifest = read_record(world.stores.models, published.manifest_key, Manifest)
     return find_record(world.runs, keys.round_quality(RUN, 1), RunQuality), manifest
@@ -66,6 +67,7 @@ def test_a_run_that_protects_examples_measures_no_training_pictures(federation):
     run = federation.record(keys.run_record(RUN), RunRecord)
     run = run.model_copy(update={"input": run.input.model_copy(update={"example_privacy": {"epsilon": 3}})})
     as_detector(federation, run)
-    record_quality(federation.stores, federation.sessions, detections()[0], run, 1)
+    program = detections()[0]
+    record_quality(federation.stores, federation.sessions, program, program.spec, run, 1)
     measured = federation.record(keys.round_quality(RUN, 1), RunQuality)
     assert (measured.quality.training, measured.quality.unmeasured, measured.pictures) == (None, "private", ())

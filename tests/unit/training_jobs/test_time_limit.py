@@ -7,6 +7,7 @@ import time
 import pytest
 
 from training_jobs.learner import Learner
+from training_jobs.time_limit import TimeIsUp, TimeLimit
 
 pytestmark = pytest.mark.tensorflow
 
@@ -67,3 +68,15 @@ def test_a_signal_before_the_time_is_over_has_its_usual_meaning(job, monkeypatch
         signal.signal(signal.SIGTERM, standing)
     assert heard == [signal.SIGTERM]
     assert job.metrics["epochs"] == 2
+
+
+def test_an_epoch_ends_at_the_limit_without_a_signal_from_sagemaker():
+    limit = TimeLimit(100, time.time() - 99.95)
+
+    def train_forever():
+        with limit.epoch():
+            while True:
+                time.sleep(0.01)
+
+    with pytest.raises(TimeIsUp):
+        train_forever()

@@ -41,6 +41,9 @@ class Objects:
     def store(self, path: Path, bucket: str, key: str, kms_key: str | None = None) -> None:
         self.content[self._url(bucket, key)] = path.read_bytes()
 
+    def delete(self, bucket: str, key: str) -> None:
+        self.content.pop(self._url(bucket, key), None)
+
 
 class Process:
     """A program that is a function. It receives this process, and returns its exit status.

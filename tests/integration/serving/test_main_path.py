@@ -1,0 +1,69 @@
+"""The README's path on AWS: set up, train, promote, and ask for a prediction and a detection through the web app's host."""
+
+import json
+import time
+
+import pytest
+import requests
+
+from edgetrain.cli.demos.photographs import photograph
+from edgetrain.sdk.deployment import Deployment
+from edgetrain.sdk.reporter import SILENT
+from tests.helpers.cloud.player import Player
+from tests.helpers.project import ROOT
+
+pytestmark = pytest.mark.slow
+TASK = "digits"
+#: A serverless endpoint starts with its first request, and the API answers 503 meanwhile.
+TRIES = 12
+
+
+@pytest.fixture(scope="module")
+def deployment(cloud) -> Deployment:
+    if cloud.federation.outputs.shared_endpoint is None:
+        pytest.skip("the deployment has no endpoints")
+    made = Deployment(cloud.connection, SILENT)
+    made.setup()
+    return made
+
+
+def post(api, path: str, body: bytes, kind: str) -> requests.Response:
+    token = api.token_of(api.new_client("edgetrain/predict", "edgetrain/detect"))
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": kind}
+    for _ in range(TRIES):
+        reply = requests.post(f"{api.outputs.needed('web_url')}/api{path}", body, headers=headers, timeout=60)
+        if reply.status_code not in (401, 503):  # 401: the authoriser does not know the new client yet
+            break
+        time.sleep(int(reply.headers.get("Retry-After", 5)))
+    assert reply.status_code == 200, reply.text
+    return reply
+
+
+@pytest.mark.account("The README's path: the web app and a detection")
+def test_the_web_app_is_served_and_the_first_detector_finds_a_cat(deployment, api):
+    assert "<title>" in requests.get(api.outputs.needed("web_url"), timeout=60).text
+    reply = post(api, "/detections?task=objects", photograph("chelsea"), "image/jpeg")
+    labels = api.request("GET", "/labels/objects").json()["labels"]
+    assert labels[reply.json()["prediction"][0][0]] == "cat"
+
+
+@pytest.mark.account("The README's path: rounds, a promotion and a prediction")
+def test_a_trained_version_answers_through_the_api(deployment, api, cloud, record_property):
+    deployment.import_data(TASK, clients=10)
+    assert Player(cloud).play(run_id="main-path", rounds=3, clients_per_round=10).status == "SUCCEEDED"
+    version = deployment.run("main-path").read().model.version
+    deployment.models.promote(TASK, version)
+    seven = json.loads((ROOT / "examples/seven.json").read_text())
+    reply = post(api, f"/predictions?task={TASK}", json.dumps(seven).encode(), "application/json")
+    assert (reply.json()["predictions"][0]["label"], reply.headers["X-Model-Version"]) == ("7", str(version))
+    runtime = cloud.connection.client("sagemaker-runtime")
+    try:
+        named = runtime.invoke_endpoint(
+            EndpointName=api.outputs.shared_endpoint,
+            Body=json.dumps(seven),
+            ContentType="application/json",
+            CustomAttributes=f"task={TASK}",
+        ).get("CustomAttributes")
+        record_property("measured", f"CustomAttributes reach the container, and {'' if named else 'do not '}come back")
+    except runtime.exceptions.ModelError:
+        record_property("measured", "CustomAttributes do not reach the container")
