@@ -121,8 +121,8 @@ def add_stacks(
 ) -> None:
     """Create all stacks, and the rules that check them. Those that change least come first, in the order of deployment."""
     prefix, target = settings.prefix, settings.target
-    stored = StorageStack(app, f"{prefix}EdgetrainStorage", own_key=settings.own_key)
-    storage = stored.storage
+    storage_stack = StorageStack(app, f"{prefix}EdgetrainStorage", own_key=settings.own_key)
+    storage = storage_stack.storage
     identity = IdentityStack(
         app,
         f"{prefix}EdgetrainIdentity",
@@ -172,7 +172,7 @@ def add_stacks(
         settings=settings.edge,
         web=settings.web,
         storage=storage,
-        publisher=stored.publisher,
+        publisher=storage_stack.publisher,
         identity=identity,
         endpoints=endpoints,
         federated=federated,

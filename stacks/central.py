@@ -147,7 +147,7 @@ class CentralStack(Stack):
         job_role = self._job_role(storage, image)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
         inference = look_up_endpoints(self, endpoints)
-        own = {
+        environments = {
             "StartTraining": {
                 "TRAINING_IMAGE": image.uri,
                 "TRAINING_ROLE_ARN": job_role.role_arn,
@@ -161,7 +161,7 @@ class CentralStack(Stack):
             state: replace(
                 spec,
                 access=replace(spec.access, endpoints=inference.arns) if state == "PromoteModel" else spec.access,
-                environment=own.get(state, {}),
+                environment=environments.get(state, {}),
             )
             for state, spec in STATES.items()
         }
@@ -189,7 +189,7 @@ class CentralStack(Stack):
             CfnOutput(self, "NotebookOutput", value=notebook.name).override_logical_id("NotebookInstanceName")
 
     def _job_role(self, storage: Storage, image: ContainerImage) -> iam.Role:
-        """Return the rights of a job: read data sets, initial weights and tasks' files, write below jobs/, and delete checkpoints."""
+        """Create the jobs' role. It may read data sets, initial weights and tasks' files, write below jobs/, and delete checkpoints."""
         access = Access(
             data=Objects(reads=(DATA_SETS,)),
             models=Objects(reads=(JOBS, WEIGHTS, TASKS), writes=(JOBS,), writes_parts=(JOBS,), deletes=(CHECKPOINTS,)),

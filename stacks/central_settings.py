@@ -40,23 +40,23 @@ class CentralSettings:
         Raises:
             UsageError: a value is invalid; the message names it and what is expected.
         """
-        wanted = (
+        instance_type = (
             matching_setting(node, "training_instance_type", INSTANCE_TYPE, "one like ml.g5.xlarge") or DEFAULT_INSTANCE
         )
-        has_gpus(wanted)
-        pictures = matching_setting(node, "retrain_feedback", re.compile(r"[1-9]\d{0,5}"), "a whole number from 1")
+        has_gpus(instance_type)
+        min_feedback = matching_setting(node, "retrain_feedback", re.compile(r"[1-9]\d{0,5}"), "a whole number from 1")
         notebook = matching_setting(node, "notebook_instance_type", INSTANCE_TYPE, "one like ml.t3.medium")
         if notebook is not None:
             check_notebooks()
         return cls(
-            instance_type=wanted,
+            instance_type=instance_type,
             image_uri=matching_setting(
                 node, "training_image_uri", IMAGE_URI, "ACCOUNT.dkr.ecr.REGION.amazonaws.com/REPOSITORY:TAG"
             ),
             retrain=matching_setting(
                 node, "retrain", re.compile(SCHEDULE), "one like rate(7 days) or cron(0 3 ? * SUN *)"
             ),
-            retrain_feedback=int(pictures or DEFAULT_FEEDBACK),
+            retrain_feedback=int(min_feedback or DEFAULT_FEEDBACK),
             notebook_instance_type=notebook,
         )
 

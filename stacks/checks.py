@@ -58,7 +58,7 @@ def read_assembly(folder: Path) -> Iterator[Synthesised]:
 
 
 def problems(stack: Synthesised) -> Iterator[str]:
-    """Yield what AWS would refuse of a stack."""
+    """Yield one sentence for each thing in a stack's template that AWS would refuse."""
     for problem in _of_template(stack):
         yield f"{stack.name}: {problem}"
     for logical_id, resource in stack.template["Resources"].items():
@@ -96,16 +96,19 @@ def resolved(value: Any) -> Any:
 
 
 def _most(what: str, found: int, most: int, unit: str = "") -> Iterator[str]:
+    """Yield a finding if `found` exceeds `most`. `what` names the quantity in the message."""
     if found > most:
         yield f"{what} is {found}{unit}: AWS takes at most {most}{unit}"
 
 
 def _between(what: str, found: Any, least: int, most: int) -> Iterator[str]:
+    """Yield a finding if `found` is a number outside `least` to `most`. References and missing values pass."""
     if isinstance(found, int) and not least <= found <= most:
         yield f"{what} is {found}: expected {least} to {most}"
 
 
 def _of_template(stack: Synthesised) -> Iterator[str]:
+    """Yield the findings about the template as a whole: its name, its size, and the numbers of its parts."""
     if not (stack.name[:1].isalpha() and stack.name.replace("-", "").isalnum() and stack.name.isascii()):
         yield "the stack's name: expected letters, digits and hyphens, a letter first"
     yield from _most("the length of the stack's name", len(stack.name), limits.STACK_NAME_CHARACTERS)
@@ -139,8 +142,13 @@ def _function(stack: Synthesised, properties: Properties) -> Iterator[str]:
             yield f"the variable {name}: Lambda reserves names that begin with {' or '.join(limits.LAMBDA_RESERVED_VARIABLES)}"
     layers = properties.get("Layers", [])
     yield from _most("the number of layers", len(layers), limits.LAMBDA_LAYERS)
-    named = [stack.template["Resources"].get(layer.get("Ref"), {}).get("Properties", {}) for layer in layers]
-    content = [properties.get("Code", {}), *(layer_properties.get("Content", {}) for layer_properties in named)]
+    layer_definitions = [
+        stack.template["Resources"].get(layer.get("Ref"), {}).get("Properties", {}) for layer in layers
+    ]
+    content = [
+        properties.get("Code", {}),
+        *(layer_properties.get("Content", {}) for layer_properties in layer_definitions),
+    ]
     size = sum(_unpacked(stack, part) for part in content)
     yield from _most("the code with its layers, unpacked,", size, limits.LAMBDA_UNPACKED_BYTES, " bytes")
 
@@ -155,11 +163,9 @@ def _unpacked(stack: Synthesised, content: Properties) -> int:
     path = stack.files.get(str(content.get("S3Key", "")).split(".")[0])
     if path is None:
         return 0
-    return (
-        unpacked_bytes(path)
-        if path.is_file()
-        else sum(file.stat().st_size for file in path.rglob("*") if file.is_file())
-    )
+    if path.is_file():
+        return unpacked_bytes(path)
+    return sum(file.stat().st_size for file in path.rglob("*") if file.is_file())
 
 
 def _role(_: Synthesised, properties: Properties) -> Iterator[str]:
@@ -186,6 +192,7 @@ def _state_machine(_: Synthesised, properties: Properties) -> Iterator[str]:
 
 
 def _states(machine: Properties) -> Iterator[tuple[str, Properties]]:
+    """Yield the name and definition of every state, including those nested in maps and parallel branches."""
     for name, state in machine.get("States", {}).items():
         yield name, state
         yield from _states(state.get("ItemProcessor", {}))

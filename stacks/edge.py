@@ -99,7 +99,7 @@ class EdgeStack(Stack):
         promotion = PromotionWorkflow(
             self, "Promotion", storage=storage, inference=inference, target=target, layers=layers, lambdas=lambdas
         )
-        of_routes = RouteFunctions(
+        route_functions = RouteFunctions(
             stack=self,
             target=target,
             layers=layers,
@@ -113,7 +113,7 @@ class EdgeStack(Stack):
             keeps_pictures=settings.keep_images == "day",
             signs_rollouts=settings.api_rollouts,
         )
-        functions = {name: of_routes.create(name) for name in FUNCTIONS}
+        functions = {name: route_functions.create(name) for name in FUNCTIONS}
         signatures = layers.with_another("signatures")
         authoriser = device_authoriser(
             self, target=target, layers=signatures, storage=storage, publisher=publisher, lambdas=lambdas
@@ -173,6 +173,7 @@ def _route(route: ApiRoute, function: lambda_.Function) -> Route:
 
 
 def _origins(text: str) -> tuple[str, ...]:
+    """Split the setting `cors_origins` at commas, without duplicates. Raise `UsageError` for an entry that is not an origin."""
     found = tuple(dict.fromkeys(part.strip() for part in text.split(",") if part.strip()))
     wrong = [origin for origin in found if not ORIGIN.fullmatch(origin)]
     if wrong:

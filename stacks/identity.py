@@ -44,7 +44,7 @@ REASONS: Final = {
 
 @dataclass(frozen=True, kw_only=True)
 class Identity:
-    """The interface for stacks that authenticate people. `scopes` are by their short names, such as `detect`."""
+    """The user pool and its parts, for stacks that authenticate people. `scopes` are keyed by their short names, such as `detect`."""
 
     pool: cognito.IUserPool
     domain: cognito.UserPoolDomain
@@ -141,7 +141,7 @@ def requires_second_factor(node: Node) -> bool:
 
 
 def checked_domain(prefix: str) -> str:
-    """Return the prefix unchanged.
+    """Check the prefix of a Cognito sign-in domain, and return it unchanged.
 
     Raises:
         UsageError: Cognito would refuse it.

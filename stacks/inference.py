@@ -25,7 +25,7 @@ FIRST_VERSION: Final = 1
 
 
 class Endpoint(NamedTuple):
-    """The interface for an endpoint's callers. `first` describes the model that is served until a promotion; None: it waits for one."""
+    """An endpoint as its callers know it. `first` describes the model that it serves until the first promotion, if there is one."""
 
     name: str
     arn: str
@@ -104,7 +104,7 @@ class InferenceStack(Stack):
 
 
 def look_up_endpoints(reader: Stack, source: InferenceStack | None) -> Inference:
-    """Return the endpoints of a stack for another one. `source` is None in a deployment without endpoints."""
+    """Return the endpoints of `source` as values that the stack `reader` can use. `source` is None in a deployment without endpoints."""
     if source is None:
         return Inference()
     every = (*source.endpoints.values(), source.shared)

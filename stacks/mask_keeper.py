@@ -67,7 +67,7 @@ class KeeperSettings:
 
 
 class MaskKeeperStack(Stack):
-    """A function that opens seeds, a KMS key that encrypts its private key, and a table of answered rounds. It cannot access buckets."""
+    """The keeper's function, the KMS key that encrypts its private key, and a table of answered rounds. It cannot access buckets."""
 
     def __init__(
         self,
@@ -136,6 +136,7 @@ class MaskKeeperStack(Stack):
         return key
 
     def _rounds(self) -> dynamodb.Table:
+        """Create the table in which the keeper records the rounds that it has answered."""
         return dynamodb.Table(
             self,
             "AnsweredRounds",

@@ -67,13 +67,17 @@ class ObservabilityStack(Stack):
     ) -> None:
         super().__init__(scope, construct_id, description="Edgetrain: alarms and the dashboard")
         inference = look_up_endpoints(self, endpoints)
-        of_runs, runs_arn = self._look_up(federated, federated.state_machine.state_machine_arn)
-        of_trainings, trainings_arn = self._look_up(central, central.state_machine.state_machine_arn)
-        of_routes, api_id = self._look_up(edge, edge.api.api.api_id)
+        run_functions, runs_arn = self._look_up(federated, federated.state_machine.state_machine_arn)
+        training_functions, trainings_arn = self._look_up(central, central.state_machine.state_machine_arn)
+        route_functions, api_id = self._look_up(edge, edge.api.api.api_id)
         watched = Watched(
-            federation=Federation(namespace=federated.stack_name, functions=of_runs, state_machine_arn=runs_arn),
-            central=Workflow(namespace=central.stack_name, functions=of_trainings, state_machine_arn=trainings_arn),
-            api=Api(namespace=edge.stack_name, functions=of_routes, api_id=api_id, stage=edge.api.stage.stage_name),
+            federation=Federation(namespace=federated.stack_name, functions=run_functions, state_machine_arn=runs_arn),
+            central=Workflow(
+                namespace=central.stack_name, functions=training_functions, state_machine_arn=trainings_arn
+            ),
+            api=Api(
+                namespace=edge.stack_name, functions=route_functions, api_id=api_id, stage=edge.api.stage.stage_name
+            ),
             endpoints={task: Endpoint(name=endpoint.name) for task, endpoint in inference.endpoints.items()},
             shared_endpoint=None if inference.shared is None else Endpoint(name=inference.shared.name),
         )
@@ -84,7 +88,7 @@ class ObservabilityStack(Stack):
     def _look_up(
         self, source: FederatedStack | CentralStack | EdgeStack, caller: str
     ) -> tuple[dict[str, WatchedFunction], str]:
-        """Return a stack's functions by name, and this stack's value for `caller`: the id of their state machine or API."""
+        """Look up the functions of `source`, by state or route, and `caller`, which is the id of their state machine or API."""
         names = {name: function.function.function_name for name, function in source.functions.items()}
         found = look_up(self, source, (caller, *names.values()))
         return {
@@ -93,6 +97,7 @@ class ObservabilityStack(Stack):
         }, found[caller]
 
     def _topic(self, settings: ObservabilitySettings) -> sns.ITopic | None:
+        """Return the topic that alarms notify: the given one, a new one for an email address, or None."""
         if settings.alarm_topic_arn:
             return sns.Topic.from_topic_arn(self, "Topic", settings.alarm_topic_arn)
         if settings.alarm_email is None:

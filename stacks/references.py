@@ -18,7 +18,9 @@ SEPARATOR: Final = ","
 
 
 def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, str]:
-    """Return, for each name or ARN of the stack `source`, the value that the stack `reader` uses in its place. Call it once for a pair.
+    """Return, for each name or ARN of the stack `source`, the value that the stack `reader` uses in its place.
+
+    Call it only once for each pair of stacks.
 
     The source may replace these resources, or be deleted. An output's name has a hash of its resources' logical ids, so that the reader's
     template changes with them.

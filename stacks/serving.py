@@ -41,33 +41,33 @@ class Serving:
 
 
 def serving_of(app: App) -> Serving:
-    """Read the context.
+    """Read the endpoints' settings from the context.
 
     Raises:
         UsageError: a value is invalid; the message names it and what is expected.
     """
 
-    def value(name: str, default: Any = None) -> Any:
+    def read_setting(name: str, default: Any = None) -> Any:
         found = app.node.try_get_context(name)
         return default if found in {None, ""} else found
 
-    def on_instances(name: str) -> Capacity:
+    def read_capacity(name: str) -> Capacity:
         return replace(
             serverless, instance_type=matching_setting(app.node, name, INSTANCE_TYPE, "one like ml.c5.large")
         )
 
-    tasks = _tasks(str(value("serve", DEFAULT_TASKS)))
+    tasks = _tasks(str(read_setting("serve", DEFAULT_TASKS)))
     # Endpoints on instances count, too: while one replaces a serverless endpoint, both exist.
     share = max(limits.SERVERLESS_NEW_ACCOUNT_CONCURRENCY // (len(tasks) + 1), 1)
     serverless = Capacity(
-        memory_mb=_memory(value("serverless_memory", DEFAULT_MEMORY_MB)),
-        max_concurrency=_whole("serverless_concurrency", value("serverless_concurrency", share)),
+        memory_mb=_memory(read_setting("serverless_memory", DEFAULT_MEMORY_MB)),
+        max_concurrency=_whole("serverless_concurrency", read_setting("serverless_concurrency", share)),
     )
     return Serving(
         tasks=tasks,
         is_deployed=matching_setting(app.node, "endpoints", re.compile("yes|no"), "yes or no") != "no",
-        own=on_instances("instance_type"),
-        shared=on_instances("shared_instance_type"),
+        own=read_capacity("instance_type"),
+        shared=read_capacity("shared_instance_type"),
         image_uri=matching_setting(
             app.node, "image_uri", IMAGE_URI, "ACCOUNT.dkr.ecr.REGION.amazonaws.com/REPOSITORY:TAG"
         ),

@@ -53,7 +53,7 @@ SERVICES: Final = {
 
 ARN: Final = re.compile(r"arn:[a-z-]+:[a-z]+:(?P<region>[a-z0-9-]+):")
 IMAGE: Final = re.compile(r"\d{12}\.dkr\.ecr\.(?P<region>[a-z0-9-]+)\.")
-#: Setting -> a function that finds its region, the required region (None: that of the deployment), and the reason.
+#: Setting -> a pattern that finds its region, the required region (None: that of the deployment), and the reason.
 PLACES: Final = {
     "image_uri": (IMAGE, None, "because SageMaker accepts no image from another region"),
     "training_image_uri": (IMAGE, None, "because SageMaker accepts no image from another region"),
@@ -78,7 +78,7 @@ def check_keys(context: Mapping[str, Any]) -> None:
 
 
 def matching_setting(node: Node, name: str, pattern: re.Pattern[str], expected: str) -> str | None:
-    """Return a value of the context, or None if it is not set.
+    """Return the context's setting `name`, which must match `pattern`, or None if it is not set.
 
     Raises:
         UsageError: it does not match. The message contains what is `expected`.
@@ -92,7 +92,7 @@ def matching_setting(node: Node, name: str, pattern: re.Pattern[str], expected: 
 
 
 def whole_setting(node: Node, name: str, least: int, most: int) -> int | None:
-    """Return a whole number of the context, or None if it is not set.
+    """Return the context's setting `name` as an integer, or None if it is not set.
 
     Raises:
         UsageError: it is not a whole number from `least` to `most`.
@@ -105,7 +105,7 @@ def whole_setting(node: Node, name: str, least: int, most: int) -> int | None:
 
 
 def memory_setting(node: Node, name: str) -> int:
-    """Return the megabytes of functions that hold a model. Raises as `whole_setting` does."""
+    """Return a memory size in megabytes from the context; the default gives one vCPU. Raise `UsageError` if it is out of range."""
     return whole_setting(node, name, limits.LEAST_MODEL_FUNCTION_MB, limits.LAMBDA_MEMORY_MB) or limits.LAMBDA_VCPU_MB
 
 
@@ -162,7 +162,7 @@ def check_concurrency(given: Any) -> None:
 
 
 def check_settings(context: Mapping[str, Any]) -> None:
-    """Run all these checks. The region is the one from the CDK's command line."""
+    """Check the context's keys, the Lambda concurrency, and the regions. The target region comes from the CDK's command line."""
     check_keys(context)
     check_concurrency(context.get("lambda_concurrency"))
     region = os.environ.get(REGION_VARIABLE)

@@ -25,9 +25,9 @@ ACCOUNT_VARIABLE: Final = "CDK_DEFAULT_ACCOUNT"
 
 
 def site_policy(node: Node, target: Target) -> SitePolicy | None:
-    """Return the policy of `-c site=FILE` or `-c site=JSON`. None: this is not a site.
+    """Return the site policy of `-c site=FILE` or `-c site=JSON`, or None if the application is the operator's.
 
-    The default is `site.toml`, on AWS and in its own account of the embedded cloud.
+    Without the setting, `site.toml` is used if it exists: on AWS, and in the embedded cloud if the credentials are for its account.
 
     Raises:
         SiteInvalid: the policy is invalid, or for another account than that of the credentials.

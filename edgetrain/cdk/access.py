@@ -1,4 +1,4 @@
-"""Convert grants (`edgetrain.support.grants`) into IAM statements, and give cdk-nag the reasons for their patterns."""
+"""Convert grants (`edgetrain.support.grants`) into IAM statements, and give cdk-nag the reasons for their wildcards."""
 
 import json
 from collections.abc import Iterator
@@ -41,13 +41,13 @@ UNKNOWN_KEY: Final = (
 STATE_MACHINE_TRACES_AND_LOGS: Final = tuple(
     action for action in WITHOUT_RESOURCE if action.startswith(("xray:", "logs:"))
 )
-#: As cdk-nag spells it.
+#: The ARN pattern of all training jobs, in the notation of cdk-nag's findings.
 JOBS: Final = "arn:<AWS::Partition>:sagemaker:<AWS::Region>:<AWS::AccountId>:training-job/*"
 FUNCTION_TRACES: Final = ("xray:PutTraceSegments", "xray:PutTelemetryRecords")
 
 
 def bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[iam.PolicyStatement]:
-    """Return the grants on `bucket`."""
+    """Yield the IAM statements that grant `objects` on `bucket`, including those for the bucket's KMS key."""
     for actions, patterns in (
         (("s3:GetObject",), objects.reads),
         (("s3:GetObjectVersion",), objects.reads_versions),
@@ -77,7 +77,7 @@ def bucket_statements(objects: Objects, bucket: s3.IBucket) -> Iterator[iam.Poli
 
 
 def acknowledge_objects(objects: Objects, role: iam.Role | iam.Policy, bucket: s3.IBucket) -> None:
-    """Give cdk-nag the reason for these patterns in a role's policy."""
+    """Give cdk-nag the reason for the wildcards that granting `objects` on `bucket` adds to a role or a policy."""
     if patterns := objects.patterns():
         acknowledge_resources(
             role, (f"{_arn_in(Stack.of(role), bucket)}/{pattern}" for pattern in patterns), KEY_PATTERNS
@@ -99,7 +99,7 @@ def _state_table_statement(rows: Rows, table: dynamodb.ITable) -> iam.PolicyStat
 
 
 def statements_of(access: Access, storage: Storage) -> list[iam.PolicyStatement]:
-    """Return the statements of the role."""
+    """Return the IAM statements that grant `access`: on the buckets, the state table, endpoints, jobs and executions."""
     statements = [
         *bucket_statements(access.data, storage.data),
         *bucket_statements(access.runs, storage.runs),
@@ -125,7 +125,7 @@ def statements_of(access: Access, storage: Storage) -> list[iam.PolicyStatement]
 
 
 def acknowledge_access(access: Access, role: iam.Role | iam.Policy, storage: Storage) -> None:
-    """Give cdk-nag the reason for the patterns in the role's policy, or in an attached one."""
+    """Give cdk-nag the reason for the wildcards that granting `access` adds to a role or a policy."""
     if access.describes_jobs:
         acknowledge_resources(role, [JOBS], "a job's name is generated when a training starts")
     for bucket, objects in ((storage.data, access.data), (storage.runs, access.runs), (storage.models, access.models)):
@@ -146,23 +146,23 @@ def _all_of(storage: Storage, resource: str) -> str:
 
 
 def without_resource(*actions: str) -> iam.PolicyStatement:
-    """Return a statement for actions of `WITHOUT_RESOURCE`. Any other action is a KeyError."""
+    """Return a statement that allows actions on `*`. An action that is not listed in `WITHOUT_RESOURCE` raises KeyError."""
     for action in actions:
         WITHOUT_RESOURCE[action]
     return iam.PolicyStatement(actions=list(actions), resources=["*"])
 
 
-def _arn_in(user: Stack, bucket: s3.IBucket) -> str:
-    """Return a bucket's ARN as cdk-nag spells it in a stack: by the name of its export if another stack has created the bucket."""
+def _arn_in(reader: Stack, bucket: s3.IBucket) -> str:
+    """Return a bucket's ARN as cdk-nag's findings write it in the stack `reader`: the export's name if another stack owns the bucket."""
     stack = Stack.of(bucket)
-    if stack is user or not Resource.is_owned_resource(bucket):
-        return _spelled(user.resolve(bucket.bucket_arn))
+    if stack is reader or not Resource.is_owned_resource(bucket):
+        return _spelled(reader.resolve(bucket.bucket_arn))
     imported: dict[str, str] = stack.resolve(stack.export_value(bucket.bucket_arn))
     return imported["Fn::ImportValue"]
 
 
 def _spelled(arn: Any) -> str:
-    """Return a resolved ARN as cdk-nag spells it."""
+    """Return a resolved ARN in the notation of cdk-nag's findings, in which a reference is `<Name>` or `<Name.Attribute>`."""
     match arn:
         case str():
             return arn

@@ -17,12 +17,12 @@ from edgetrain.support.grants import Access
 #: The session tags, as policy variables. Ids have no characters with a special meaning in patterns (edgetrain/keys.py).
 CLIENT: Final = "${aws:PrincipalTag/client}"
 RUN: Final = "${aws:PrincipalTag/run}"
-#: The role's variable in the function's environment.
+#: The environment variable that gives the function the role's ARN.
 VARIABLE: Final = "CLIENT_ROLE_ARN"
 
 
 class ClientRole(Construct):
-    """A role that only one function's role can assume, and only with exactly these two tags."""
+    """A role with `access` that only `function` can assume, and only with exactly the session tags `client` and `run`."""
 
     def __init__(
         self, scope: Construct, construct_id: str, *, function: LeastPrivilegeFunction, access: Access, storage: Storage

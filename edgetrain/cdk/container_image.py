@@ -1,4 +1,4 @@
-"""A container image, which is built from this project at `cdk deploy`, or a ready one from the context."""
+"""A container image: either built from this project at `cdk deploy`, or an existing one in ECR."""
 
 import re
 from collections.abc import Mapping
@@ -24,7 +24,7 @@ OUTPUT: Final = "type=image,oci-mediatypes=false"
 
 @dataclass(frozen=True, kw_only=True)
 class ContainerImage:
-    """An image, and the repository that a role needs to read."""
+    """A container image's URI, and the ARN of the ECR repository from which a role must be allowed to pull it."""
 
     uri: str
     repository_arn: str
@@ -33,7 +33,10 @@ class ContainerImage:
     def built(
         cls, scope: Construct, directory: Path, target: str, arguments: Mapping[str, str] = MappingProxyType({})
     ) -> Self:
-        """Let `cdk deploy` build a target of the Dockerfile. The synthesis does not need Docker."""
+        """Declare an image that `cdk deploy` builds from the Dockerfile's stage `target`. The synthesis does not need Docker.
+
+        `directory` is the build context, and `arguments` are Docker's build arguments.
+        """
         asset = ecr_assets.DockerImageAsset(
             scope,
             "Image",
@@ -49,14 +52,14 @@ class ContainerImage:
     @classmethod
     def ready(cls, scope: Construct, uri: str) -> Self:
         """Use an existing image. `uri` matches `IMAGE_URI`."""
-        named = IMAGE_URI.fullmatch(uri)
-        assert named is not None, "the settings are checked before"  # noqa: S101
+        parts = IMAGE_URI.fullmatch(uri)
+        assert parts is not None, "the settings are checked before"  # noqa: S101
         arn = Stack.of(scope).format_arn(
             service="ecr",
-            account=named["account"],
-            region=named["region"],
+            account=parts["account"],
+            region=parts["region"],
             resource="repository",
-            resource_name=named["repository"],
+            resource_name=parts["repository"],
             arn_format=ArnFormat.SLASH_RESOURCE_NAME,
         )
         return cls(uri=uri, repository_arn=arn)

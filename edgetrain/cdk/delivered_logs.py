@@ -18,7 +18,7 @@ SHARED: Final = "/aws/vendedlogs"
 
 
 def delivered_logs(scope: Construct, construct_id: str, *, service: str, key: kms.IKey | None) -> logs.LogGroup:
-    """Create the log group of a `service` (a word for its name). It is encrypted with `key`, or by default with AWS's own."""
+    """Create a log group below `/aws/vendedlogs/<service>/`. It is encrypted with `key`, or with AWS's key if that is None."""
     return logs.LogGroup(
         scope,
         construct_id,

@@ -15,8 +15,8 @@ ENCRYPTS: Final = ("kms:Encrypt", "kms:Decrypt", "kms:ReEncrypt*", "kms:Generate
 class EncryptionKey(Construct):
     """The key and its users: CloudWatch Logs for log groups, and DynamoDB for everybody who may use the table.
 
-    Roles that read or write objects get individual grants for the key (`uses_of`), which are limited to requests through S3 for their
-    buckets.
+    Roles that read or write objects get individual grants for the key (`build_key_statements`), which are limited to requests through S3
+    for their buckets.
     """
 
     def __init__(self, scope: Construct, construct_id: str) -> None:
@@ -60,13 +60,14 @@ def admit_services(key: kms.IKey, stack: Stack) -> bool:
 
 
 def with_its_key(scope: Construct, bucket: s3.IBucket) -> s3.IBucket:
-    """Return a bucket whose key `uses_of` can grant.
+    """Return `bucket`, or a reference to it with a key ARN that `build_key_statements` can grant.
 
-    The CDK may not know an imported bucket's key, or only its alias, which IAM does not accept as a resource. Then the key is any of
-    this account, which `uses_of` limits to this bucket's objects.
+    The CDK may not know an imported bucket's key, or only its alias, which IAM does not accept as a resource. The reference then has a
+    wildcard for all keys of this account, and the conditions of the grant limit it to this bucket's objects.
     """
     key = bucket.encryption_key
-    if Resource.is_owned_resource(bucket) if key is None else ":alias/" not in key.key_arn:
+    is_key_known = Resource.is_owned_resource(bucket) if key is None else ":alias/" not in key.key_arn
+    if is_key_known:
         return bucket
     any_key = Stack.of(scope).format_arn(service="kms", resource="key", resource_name="*")
     return s3.Bucket.from_bucket_attributes(

@@ -43,8 +43,8 @@ class FederatedTraining(Construct):
         models_bucket: Training programs and published model versions.
         ledger_table: The rows of runs, receipts and privacy budgets.
         functions: The Lambda function of each state, such as `TrainClient`.
-        security_group: That of the functions, if they are in a VPC.
-        endpoint_name: That of the SageMaker endpoint, after `add_serving`.
+        security_group: The functions' security group, if they are in a VPC.
+        endpoint_name: The name of the SageMaker endpoint, after `add_serving`.
     """
 
     def __init__(
@@ -130,7 +130,7 @@ class FederatedTraining(Construct):
     def add_serving(
         self, *, memory_size: int = DEFAULT_MEMORY_MB, max_concurrency: int = 3, image_uri: str | None = None
     ) -> None:
-        """Add a serverless SageMaker endpoint, on which the promoted version of every task answers.
+        """Add a serverless SageMaker endpoint, which serves the live version of every task.
 
         Args:
             memory_size: Its megabytes: 1024, 2048, 3072, 4096, 5120 or 6144.
@@ -157,7 +157,7 @@ class FederatedTraining(Construct):
         CfnOutput(self, output, value=endpoint.name).override_logical_id(OUTPUT_PREFIX + output)
 
     def grant_predict(self, grantee: iam.IGrantable) -> iam.Grant:
-        """Allow a role, a function or a user to query every promoted model with SageMaker's `InvokeEndpoint`.
+        """Allow a role, a function or a user to query the live version of every task with SageMaker's `InvokeEndpoint`.
 
         Raises:
             UsageError: `add_serving` has not been called.
@@ -175,6 +175,7 @@ class FederatedTraining(Construct):
 
 
 def _check(scope: Construct, vpc: object, subnets: object) -> None:
+    """Raise `UsageError` if the stack already has a `FederatedTraining`, or if subnets are given without a VPC."""
     stack = Stack.of(scope)
     for other in stack.node.find_all():
         if isinstance(other, FederatedTraining) and Stack.of(other) is stack:

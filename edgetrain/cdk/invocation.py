@@ -1,4 +1,4 @@
-"""A state that calls its function."""
+"""A Step Functions state that invokes a Lambda function."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -22,11 +22,22 @@ def invoke(
     request: Mapping[str, str],
     *,
     timeout: sfn.Timeout | None = None,
-    tries: tuple[Tries, ...] = TRANSIENT,
+    retriers: tuple[Tries, ...] = TRANSIENT,
     keeps_reply: bool = True,
     constants: Mapping[str, Any] | None = None,
 ) -> tasks.LambdaInvoke:
-    """Invoke `function` with `request` (field -> path) and `constants`, and pass on the reply, or the unchanged input."""
+    """Create a task state that invokes a Lambda function, with retries.
+
+    Args:
+        scope: The construct that gets the state.
+        state: The state's name.
+        function: The function to invoke.
+        request: Each field of the function's request, with the JSONPath of its value.
+        timeout: The state's time limit. Default: slightly more than the function's.
+        retriers: The errors that are retried, and how.
+        keeps_reply: Whether the state's output is the function's reply. Otherwise it is the unchanged input.
+        constants: Further fields of the request, with fixed values.
+    """
     task = tasks.LambdaInvoke(
         scope,
         state,
@@ -37,11 +48,11 @@ def invoke(
         retry_on_service_exceptions=False,
         task_timeout=timeout or sfn.Timeout.duration(function.timeout.plus(SLACK)),
     )
-    for retry in tries:
-        task.add_retry(**retry.retry_props())
+    for retrier in retriers:
+        task.add_retry(**retrier.retry_props())
     return task
 
 
 def payload(request: Mapping[str, str]) -> dict[str, Any]:
-    """Return a task's request for these fields and paths."""
+    """Convert a mapping of field -> JSONPath into a task's payload, whose values Step Functions looks up at run time."""
     return {field: sfn.JsonPath.object_at(path) for field, path in request.items()}

@@ -27,7 +27,10 @@ NEEDED_WITH: Final[dict[Extra, tuple[Extra, ...]]] = {"site": ("runtime", "signa
 
 
 class Layers(Construct):
-    """Layer versions of one stack: `plain` for all its functions, `with_extra` for those that also need the extra one."""
+    """The Lambda layers of one stack.
+
+    `plain` has those that every function needs: dependencies and code. `with_extra` also has the optional layer `extra`.
+    """
 
     def __init__(
         self, scope: Construct, construct_id: str, *, target: Target, archives: LayerArchives, extra: Extra
@@ -36,21 +39,22 @@ class Layers(Construct):
         self._target, self._archives = target, archives
         self._extras: dict[Extra, lambda_.LayerVersion] = {}
         dependencies = self._layer("Dependencies", archives.dependencies, "NumPy, pydantic, safetensors, Powertools")
-        between = self._between(extra)
+        extra_layers = self._between(extra)
         code = self._layer("Code", archives.code, "the part of edgetrain that runs in Lambda")
         self.plain: tuple[lambda_.ILayerVersion, ...] = (dependencies, code)
-        self.with_extra: tuple[lambda_.ILayerVersion, ...] = (dependencies, *between, code)
+        self.with_extra: tuple[lambda_.ILayerVersion, ...] = (dependencies, *extra_layers, code)
 
     def with_another(self, *extras: Extra) -> tuple[lambda_.ILayerVersion, ...]:
-        """Return the layers of functions that need other extra ones, which the first such call creates."""
+        """Return all layers of a function that needs these extras: dependencies, extras and code. Each is created on first use."""
         dependencies, code = self.plain
         return dependencies, *(self._between(*extras) if extras else ()), code
 
     def another(self, extra: Extra) -> lambda_.LayerVersion:
-        """Return only another extra layer, for a function that has the others."""
+        """Return only the layer of `extra`, to add to a function that already has its other layers."""
         return self._between(extra)[-1]
 
     def _between(self, *wanted: Extra) -> list[lambda_.LayerVersion]:
+        """Return the layers of the `wanted` extras and of those that they need, after checking that a function has room for them."""
         extras = [one for extra in wanted for one in (*NEEDED_WITH.get(extra, ()), extra)]
         archives = self._archives
         check_size([archives.dependencies, *(getattr(archives, name) for name in extras), archives.code])

@@ -30,12 +30,12 @@ RUNTIME_REASON: Final = (
 
 
 def folder_of(name: str) -> str:
-    """Return the folder of a state or a route: `TrainClient` -> `train_client`, `GetLabels` -> `get_labels`."""
+    """Convert the name of a state or a route into that of its folder in `lambdas/`: `TrainClient` -> `train_client`."""
     return "".join(f"_{letter.lower()}" if letter.isupper() else letter for letter in name).removeprefix("_")
 
 
 class LeastPrivilegeFunction(Construct):
-    """The function of a state or a route. Its code is in `lambdas/<folder_of(name)>/`."""
+    """The function of a state or a route. Its code is in `lambdas/<to_folder_name(name)>/`."""
 
     def __init__(
         self,
@@ -57,7 +57,25 @@ class LeastPrivilegeFunction(Construct):
         function_name: str | None = None,
         disk_mb: int | None = None,
     ) -> None:
-        """Create the function. `kind` (state, route) is part of its description. `grants` are added to its `access` to the `storage`.
+        """Create the function, its role and its log group.
+
+        Args:
+            scope: The parent construct.
+            construct_id: The id in this scope.
+            kind: A word for the function's description, such as `state` or `route`.
+            name: The name of its state or route, which determines the handler's folder.
+            target: The Python runtime and the processor architecture.
+            layers: All its Lambda layers.
+            access: What it may do in `storage`. It is granted only if both are given.
+            storage: The buckets and the state table, and the key that encrypts the log.
+            environment: Its environment variables, in addition to those for logs and metrics.
+            memory_mb: Its memory, which is capped at Lambda's maximum.
+            timeout: The time limit of an invocation.
+            lambdas: The folder that contains the handlers' folders.
+            network: The VPC that it runs in, if any.
+            grants: IAM statements in addition to those for `access`.
+            function_name: A fixed physical name. Default: a generated one.
+            disk_mb: The size of `/tmp`. Default: Lambda's.
 
         Raises:
             UsageError: the folder of its handler is missing.
@@ -135,5 +153,5 @@ class LeastPrivilegeFunction(Construct):
 
 
 def architecture_of(target: Target) -> lambda_.Architecture:
-    """Return the processor of a target's functions."""
+    """Return a target's processor architecture as the CDK's constant."""
     return lambda_.Architecture.ARM_64 if target.architecture == "arm64" else lambda_.Architecture.X86_64

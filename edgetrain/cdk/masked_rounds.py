@@ -1,4 +1,4 @@
-"""The additional needs of a run's functions if clients mask their updates: access to the mask keeper, and memory for its answers."""
+"""What a run's functions need for secure aggregation: access to the mask keeper, and storage for the sums of masks that it returns."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -12,7 +12,7 @@ from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import Storage
 from edgetrain.support.grants import Access, Objects
 
-#: The variable with the keeper's function in the functions' environment.
+#: The environment variable that gives the functions the keeper's ARN.
 VARIABLE: Final = "MASK_KEEPER"
 #: States that call it: for its public key, for the seeds that it can open, and for the sums of the masks of updates and of metrics.
 ASKING: Final = ("StartRun", "SealRound", "CloseRound", "EvaluateModel")
@@ -20,7 +20,7 @@ MASKS: Final = "runs/*/rounds/*/masks.bin"
 
 
 class MaskedRounds(Construct):
-    """Grants, and the layer with which clients encrypt. `keeper` is the ARN of its function."""
+    """Adds the grants for secure aggregation to `functions`, and the cryptography layer. `keeper` is the mask keeper's function ARN."""
 
     def __init__(
         self,
@@ -33,20 +33,20 @@ class MaskedRounds(Construct):
         storage: Storage,
     ) -> None:
         super().__init__(scope, construct_id)
-        asking = [functions[state] for state in ASKING]
-        may_ask = iam.Policy(
+        callers = [functions[state] for state in ASKING]
+        may_invoke = iam.Policy(
             self,
             "MayAsk",
-            roles=[caller.role for caller in asking],
+            roles=[caller.role for caller in callers],
             statements=[iam.PolicyStatement(actions=["lambda:InvokeFunction"], resources=[keeper])],
         )
-        for caller in asking:
+        for caller in callers:
             caller.function.add_environment(VARIABLE, keeper)
-            caller.function.node.add_dependency(may_ask)
+            caller.function.node.add_dependency(may_invoke)
         close = functions["CloseRound"]
-        answers = Access(runs=Objects(reads=(MASKS,), reads_versions=(MASKS,), writes=(MASKS,), writes_parts=(MASKS,)))
-        policy = iam.Policy(self, "Answers", roles=[close.role], statements=statements_of(answers, storage))
-        acknowledge_access(answers, policy, storage)
+        masks = Access(runs=Objects(reads=(MASKS,), reads_versions=(MASKS,), writes=(MASKS,), writes_parts=(MASKS,)))
+        policy = iam.Policy(self, "Answers", roles=[close.role], statements=statements_of(masks, storage))
+        acknowledge_access(masks, policy, storage)
         close.function.node.add_dependency(policy)
         # Only clients encrypt. Both functions that run programs have the same layers.
         for state in ("TrainClient", "EvaluateModel"):

@@ -1,4 +1,4 @@
-"""The place of functions and jobs in a VPC."""
+"""The VPC settings of Lambda functions and SageMaker jobs, and the IAM actions that they need in a VPC."""
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
@@ -11,7 +11,7 @@ NETWORK_INTERFACES: Final = (
     *("ec2:CreateNetworkInterface", "ec2:DescribeNetworkInterfaces", "ec2:DescribeSubnets"),
     *("ec2:DeleteNetworkInterface", "ec2:AssignPrivateIpAddresses", "ec2:UnassignPrivateIpAddresses"),
 )
-#: The same for a SageMaker job.
+#: What SageMaker needs to connect a training job to a VPC.
 JOB_INTERFACES: Final = (
     *("ec2:CreateNetworkInterface", "ec2:CreateNetworkInterfacePermission"),
     *("ec2:DeleteNetworkInterface", "ec2:DeleteNetworkInterfacePermission", "ec2:DescribeNetworkInterfaces"),

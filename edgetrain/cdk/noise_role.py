@@ -1,4 +1,4 @@
-"""The only role that may read and write the secrets from which private runs derive their noise and their clients.
+"""The only role that may read and write the secrets from which private runs derive their noise and their cohorts.
 
 RunsBucket refuses everybody else (`edgetrain.cdk.storage`), including administrators. Two functions assume the role, and people who verify
 a run. CloudTrail records each use.
@@ -15,13 +15,13 @@ from edgetrain.cdk.least_privilege_function import LeastPrivilegeFunction
 from edgetrain.cdk.storage import NOISE_ROLE_PATH, NOISE_SEEDS, Storage
 from edgetrain.support.grants import Access, Objects
 
-#: The role's variable in the functions' environment.
+#: The environment variable that gives the functions the role's ARN.
 VARIABLE: Final = "NOISE_ROLE_ARN"
 ACCESS: Final = Access(runs=Objects(reads=(NOISE_SEEDS,), writes=(NOISE_SEEDS,)))
 
 
 class NoiseRole(Construct):
-    """The role, which some functions may assume. Others in the account need that right from their own policies."""
+    """The role that reads and writes the seeds of private runs. `functions` may assume it; other principals need their own grant."""
 
     def __init__(
         self, scope: Construct, construct_id: str, *, functions: Sequence[LeastPrivilegeFunction], storage: Storage

@@ -4,5 +4,5 @@ from aws_cdk import Aws, Fn
 
 
 def life_of_stack() -> str:
-    """Return eight digits that are the same in every deployment of a stack, and change if it is deleted and recreated."""
+    """Return the first eight hex digits of the stack's id. They stay the same across deployments, and change if the stack is recreated."""
     return Fn.select(0, Fn.split("-", Fn.select(2, Fn.split("/", Aws.STACK_ID))))

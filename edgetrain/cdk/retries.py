@@ -12,9 +12,10 @@ from edgetrain.contracts.invocations import NOT_READY
 
 @dataclass(frozen=True, kw_only=True)
 class Tries:
-    """One retrier. `attempts` counts the retries. Delays start at `first_delay`, and double each time.
+    """One entry of a state's `Retry` in Step Functions.
 
-    With `jitter`, each delay is a random part of that.
+    `attempts` counts the retries. Delays, in seconds, start at `first_delay` and double up to `longest_delay`. With `jitter`, each
+    actual delay is a random fraction of that. `reason` only documents the entry.
     """
 
     errors: tuple[str, ...]
@@ -43,7 +44,7 @@ PERMANENT: Final = (errors.DataInvalid, errors.ObjectNotFound, errors.ProgramInv
 
 THROTTLED: Final = "Lambda.TooManyRequestsException"
 
-#: For every function, except for throttling.
+#: For every function. Throttling is not included, because states handle it differently.
 _OF_FUNCTIONS: Final = (
     Tries(
         errors=(
@@ -86,7 +87,7 @@ TRANSIENT: Final = (
     ),
 )
 
-#: For a site's courier, which keeps what it has transferred.
+#: For SiteCourier, the function that transfers a site's files. A retry resumes the transfer.
 TRIES_OF_TRANSFERS: Final = (
     Tries(
         errors=(errors.TransferUnfinished.__name__,),
@@ -99,7 +100,7 @@ TRIES_OF_TRANSFERS: Final = (
         reason="the link to the operator is down; this waits for about five minutes",
         attempts=24,
     ),
-    *(tries for tries in TRANSIENT if tries.errors != (errors.TransientError.__name__,)),
+    *(retrier for retrier in TRANSIENT if retrier.errors != (errors.TransientError.__name__,)),
 )
 
 #: For TrainClient. Step Functions uses the first retrier that names the error.
@@ -149,7 +150,7 @@ TRIES_OF_STARTING_JOBS: Final = (
     ),
 )
 
-#: For TrainWhenFree, in addition to these.
+#: For TrainWhenFree, in addition to the retriers for starting a job.
 TRIES_OF_WAITING_FOR_INSTANCES: Final = (
     Tries(
         errors=(NO_INSTANCE,),

@@ -277,11 +277,14 @@ CLIENT_ROLES: Final[dict[str, tuple[str, Access]]] = {
 
 
 def _states_with(memory: FunctionMemory) -> dict[str, StateSpec]:
-    """Return `STATES` with these sizes. StartRun knows them, to refuse a model that does not fit, and SealRound, to record them."""
+    """Return `STATES` with the given memory sizes.
+
+    Two functions also get the sizes as environment variables: StartRun to refuse a model that does not fit, and SealRound to record them.
+    """
     sizes = {"TrainClient": memory.client_mb, **dict.fromkeys(HOLDS_MODELS, memory.server_mb)}
     states = {state: replace(spec, memory_mb=sizes.get(state, spec.memory_mb)) for state, spec in STATES.items()}
-    known = {"CLIENT_MEMORY_MB": str(memory.client_mb), "SERVER_MEMORY_MB": str(memory.server_mb)}
-    return states | {state: replace(states[state], environment=known) for state in ("StartRun", "SealRound")}
+    variables = {"CLIENT_MEMORY_MB": str(memory.client_mb), "SERVER_MEMORY_MB": str(memory.server_mb)}
+    return states | {state: replace(states[state], environment=variables) for state in ("StartRun", "SealRound")}
 
 
 class Rounds(Construct):
@@ -301,7 +304,7 @@ class Rounds(Construct):
         memory: FunctionMemory = DEFAULT_MEMORY,
         keep_updates_days: int | None = None,
     ) -> None:
-        """Create the resources. `mask_keeper` is the ARN of the function that runs with secure aggregation call."""
+        """Create the resources. `mask_keeper` is the ARN of the mask keeper's function, which secure aggregation needs."""
         super().__init__(scope, construct_id)
         layers = Layers(self, "Layers", target=target, archives=archives, extra="runtime")
         self.functions = state_functions(
@@ -330,7 +333,7 @@ class Rounds(Construct):
         self._architecture, self._keeper, self._memory = target.architecture, mask_keeper, memory
 
     def outputs(self) -> dict[str, str]:
-        """Return what commands need: the state machine, the role for verifying private runs, processor, memory and keeper."""
+        """Return the stack outputs that commands read: state machine, noise role, architecture, memory sizes and mask keeper."""
         return {
             "StateMachineArn": self.state_machine.state_machine_arn,
             "StateMachineName": self.state_machine.state_machine_name,

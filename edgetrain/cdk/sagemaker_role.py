@@ -25,7 +25,11 @@ LOGS_PATTERN: Final = (
 
 
 class SageMakerRole(Construct):
-    """Creates `role`. `log_groups` is the pattern of SageMaker's log groups, and `namespace` that of the metrics."""
+    """Creates `role`, the execution role of a SageMaker container.
+
+    It may pull from the repository `repository_arn`, write to the log groups that match `log_groups`, and publish metrics in
+    `namespace`. It also gets `access` to `storage`, and the statements in `more`.
+    """
 
     def __init__(
         self,

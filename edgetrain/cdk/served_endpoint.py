@@ -1,4 +1,4 @@
-"""An endpoint for one task, or for all: role, Model, EndpointConfig, Endpoint."""
+"""A SageMaker endpoint for one task, or for all: its role, Model, EndpointConfig and Endpoint."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -64,7 +64,7 @@ class ServedEndpoint(Construct):
         super().__init__(scope, construct_id)
         asset = None if first_model is None else assets.Asset(self, "FirstModel", path=str(first_model))
         role = self._role(task, storage, asset, image.repository_arn)
-        of_task = (
+        variables = (
             {"LOADED_MODELS_MB": str(capacity.memory_mb // LOADED_SHARE)} if task is None else {"EDGETRAIN_TASK": task}
         )
         model = sagemaker.CfnModel(
@@ -74,7 +74,7 @@ class ServedEndpoint(Construct):
             primary_container=sagemaker.CfnModel.ContainerDefinitionProperty(
                 image=image.uri,
                 model_data_url=None if asset is None else asset.s3_object_url,
-                environment={**of_task, "MODELS_BUCKET": storage.models.bucket_name},
+                environment={**variables, "MODELS_BUCKET": storage.models.bucket_name},
             ),
         )
         config = sagemaker.CfnEndpointConfig(

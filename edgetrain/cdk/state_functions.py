@@ -21,9 +21,11 @@ SMALL_MB: Final = 512
 
 @dataclass(frozen=True, kw_only=True)
 class StateSpec:
-    """The needs of one state's function. A write-once put that finds an object also reads it, so it needs both permissions.
+    """The needs of one state's function.
 
-    `environment` is added to the names of the stores.
+    In `access`, a write-once object also needs the permission to read, because a put that finds the object reads it. `runs_models` adds
+    the layers for inference and images, and `counts_privacy` the layer for privacy accounting. `environment` is added to the variables
+    that name the buckets and the state table.
     """
 
     access: Access
@@ -44,7 +46,7 @@ def state_functions(
     lambdas: Path,
     network: Network | None = None,
 ) -> dict[str, LeastPrivilegeFunction]:
-    """Create the functions, by state."""
+    """Create a Lambda function for each entry of `states`, and return them by the state's name."""
     # A name grants nothing: the function's role determines which of the stores it may use.
     stores = {
         "DATA_BUCKET": storage.data.bucket_name,
@@ -54,10 +56,10 @@ def state_functions(
     }
     accounting = layers.with_another("accounting") if any(spec.counts_privacy for spec in states.values()) else ()
 
-    def layers_of(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
+    def choose_layers(spec: StateSpec) -> Sequence[lambda_.ILayerVersion]:
         if spec.counts_privacy:
             return accounting
-        # Clients make views of images, and a live detector gets test images of another size.
+        # Clients augment images, and a live detector gets test images of another size.
         return layers.with_another("runtime", "pictures") if spec.runs_models else layers.plain
 
     return {
@@ -67,7 +69,7 @@ def state_functions(
             kind="state",
             name=state,
             target=target,
-            layers=layers_of(spec),
+            layers=choose_layers(spec),
             access=spec.access,
             storage=storage,
             environment={**stores, **spec.environment},

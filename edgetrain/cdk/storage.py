@@ -52,7 +52,7 @@ NO_ACCESS_LOGS: Final = (
 
 @dataclass(frozen=True, kw_only=True)
 class Storage:
-    """The interface for stacks that use the data."""
+    """References to the buckets and the state table, for the stacks that use them."""
 
     data: s3.IBucket
     runs: s3.IBucket
@@ -62,7 +62,7 @@ class Storage:
     key: kms.IKey | None = None
 
     def outputs(self) -> dict[str, str]:
-        """Return the names by which commands find the stores, by their outputs."""
+        """Return the stack outputs by which commands find the buckets and the state table."""
         return {
             "DataBucket": self.data.bucket_name,
             "RunsBucket": self.runs.bucket_name,
@@ -178,7 +178,7 @@ def private_bucket(
 
 
 def write_once(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
-    """Refuse to store objects without `If-None-Match`.
+    """Return a bucket policy statement that makes the objects of `pattern` write-once: it denies puts without `If-None-Match`.
 
     The parts of a multipart upload do not have the header: they create no object (`s3:ObjectCreationOperation` is
     false for them), and the request that completes the upload has it. A copy creates an object and needs it, too.
@@ -195,7 +195,7 @@ def write_once(bucket: s3.IBucket, pattern: str = "*") -> iam.PolicyStatement:
 
 
 def hidden_seeds(bucket: s3.Bucket) -> iam.PolicyStatement:
-    """Refuse access to the secrets of private runs, except for the role that was created for it.
+    """Return a bucket policy statement that denies access to the seeds of private runs to everybody except the noise role.
 
     That role belongs to another stack, which is deployed later, so it is identified by its path.
     """

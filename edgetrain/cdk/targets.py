@@ -1,4 +1,4 @@
-"""Find the target of a public construct."""
+"""Determine whether a public construct is deployed to AWS or to the embedded cloud."""
 
 import os
 from typing import Final
@@ -14,7 +14,10 @@ TARGET_KEY: Final = "edgetrain:target"
 
 
 def target_of(construct: Construct, architecture: lambda_.Architecture | None) -> Target:
-    """Return the target. The embedded cloud runs every function on this machine's processor."""
+    """Return the deployment target that the context or the environment names; the default is `aws`.
+
+    The embedded cloud (`host`) ignores `architecture`, because it runs every function on this machine's processor.
+    """
     name = construct.node.try_get_context(TARGET_KEY) or os.environ.get(TARGET_VARIABLE) or "aws"
     wanted = None if architecture is None else architecture.name
     if name != "host":

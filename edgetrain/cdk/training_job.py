@@ -19,51 +19,59 @@ CAUGHT: Final = "$.caught"
 NONE_ALLOWED: Final = "*' is 0 Instances*"
 
 
-def job_state(scope: Construct, name: str, fields: Mapping[str, Any], tries: Sequence[Tries] = ()) -> sfn.CustomState:
-    """Return a state that starts a job and waits for its end. `fields` are the state's `Parameters` and others."""
+def job_state(
+    scope: Construct, name: str, fields: Mapping[str, Any], retriers: Sequence[Tries] = ()
+) -> sfn.CustomState:
+    """Create a state that starts a SageMaker training job and waits for its end.
+
+    `fields` are merged into the state's JSON, such as its `Parameters`. `retriers` are added to those for a failed start.
+    """
     resource = f"arn:{Aws.PARTITION}:states:::sagemaker:createTrainingJob.sync"
     state = sfn.CustomState(scope, name, state_json={"Type": "Task", "Resource": resource, **fields})
-    for retry in (*TRIES_OF_STARTING_JOBS, *tries):
-        state.add_retry(**retry.retry_props())
+    for retrier in (*TRIES_OF_STARTING_JOBS, *retriers):
+        state.add_retry(**retrier.retry_props())
     return state
 
 
 def wait_for_instance(
     scope: Construct, state: sfn.CustomState, *, later: sfn.IChainable, never: sfn.IChainable
 ) -> None:
-    """Go to `later` if all instances are in use, and to `never` if the account may not use the type. Only AWS's message says which."""
+    """Catch SageMaker's quota error on the job `state`.
+
+    Go to `later` if all instances of the type are in use, and to `never` if the account's quota is zero. Only AWS's message shows which.
+    """
     allowed = sfn.Choice(scope, "AnyInstanceAllowed?")
     allowed.when(sfn.Condition.string_matches(f"{CAUGHT}.Cause", NONE_ALLOWED), never)
     state.add_catch(allowed.otherwise(later), errors=[NO_INSTANCE], result_path=CAUGHT)
 
 
 def job_grants(scope: Construct, job_role: iam.IRole, prefix: str = "") -> list[iam.PolicyStatement]:
-    """Return the grants to run jobs with this role, whose names begin with `prefix`."""
+    """Return the statements that let a state machine run training jobs as `job_role`, with names that begin with `prefix`."""
 
-    def arn(service: str, resource: str, name: str) -> str:
+    def format_arn(service: str, resource: str, name: str) -> str:
         return Stack.of(scope).format_arn(
             service=service, resource=resource, resource_name=name, arn_format=ArnFormat.SLASH_RESOURCE_NAME
         )
 
-    passed: dict[str, Any] = {"StringEquals": {"iam:PassedToService": "sagemaker.amazonaws.com"}}
+    only_to_sagemaker: dict[str, Any] = {"StringEquals": {"iam:PassedToService": "sagemaker.amazonaws.com"}}
     return [
         iam.PolicyStatement(
             actions=[
                 *("sagemaker:CreateTrainingJob", "sagemaker:DescribeTrainingJob"),
                 *("sagemaker:StopTrainingJob", "sagemaker:AddTags", "sagemaker:ListTags"),
             ],
-            resources=[arn("sagemaker", "training-job", f"{prefix}*")],
+            resources=[format_arn("sagemaker", "training-job", f"{prefix}*")],
         ),
-        iam.PolicyStatement(actions=["iam:PassRole"], resources=[job_role.role_arn], conditions=passed),
+        iam.PolicyStatement(actions=["iam:PassRole"], resources=[job_role.role_arn], conditions=only_to_sagemaker),
         iam.PolicyStatement(
             actions=["events:PutTargets", "events:PutRule", "events:DescribeRule"],
-            resources=[arn("events", "rule", WAITING_RULE)],
+            resources=[format_arn("events", "rule", WAITING_RULE)],
         ),
     ]
 
 
 def acknowledge_jobs(role: iam.Role, prefix: str = "") -> None:
-    """Give cdk-nag the reason for the pattern in `job_grants`."""
+    """Give cdk-nag the reason for the wildcard in the job names of `build_job_grants`."""
     acknowledge_resources(
         role, [f"{JOBS.removesuffix('*')}{prefix}*"], "a job's name is generated when a training starts"
     )

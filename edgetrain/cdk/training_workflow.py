@@ -32,7 +32,7 @@ from edgetrain.contracts import STARTED_BY, RunInput
 from edgetrain.contracts.sample_inputs import sample_input
 from edgetrain.support.grants import Access, Objects
 
-#: In addition to its tasks, the state machine reads the items of TrainClients.
+#: The state machine itself reads the list of batches, which are the items of the map TrainClients.
 ITEMS: Final = Access(runs=Objects(reads=("runs/*/rounds/*/batches.json",), tells_missing=False))
 #: The rule that tells Step Functions about the end of a nested execution. AWS manages it, and defines its name.
 WAITING_RULE: Final = "StepFunctionsGetEventsForStepFunctionsExecutionRule"
@@ -116,9 +116,11 @@ class TrainingWorkflow(Construct):
         hand_over.add_catch(fail, errors=[sfn.Errors.ALL])
         select.next(train).next(seal).next(aggregate).next(close).next(evaluate).next(more)
         has_more = sfn.Condition.boolean_equals("$.more_rounds", True)
-        here = sfn.Condition.boolean_equals("$.hand_over", False)
-        more.when(sfn.Condition.and_(has_more, here, sfn.Condition.is_present("$.is_private")), reserve.next(select))
-        more.when(sfn.Condition.and_(has_more, here), select)
+        stays_here = sfn.Condition.boolean_equals("$.hand_over", False)
+        more.when(
+            sfn.Condition.and_(has_more, stays_here, sfn.Condition.is_present("$.is_private")), reserve.next(select)
+        )
+        more.when(sfn.Condition.and_(has_more, stays_here), select)
         part_done = sfn.Succeed(self, "PartDone", comment="The execution that handed over the run continues here.")
         more.when(sfn.Condition.is_present(f"$$.Execution.Input.{STARTED_BY}"), part_done)
         more.when(has_more, hand_over.next(more))
@@ -134,12 +136,12 @@ class TrainingWorkflow(Construct):
         return start.next(more)
 
     def _train_cohort(self) -> sfn.Parallel:
-        """Train the functions' clients while devices train, and add the batches' outcomes to the input."""
+        """Create the state in which Lambda clients and devices train in parallel. It adds the batches' outcomes to its input."""
         both = sfn.Parallel(self, "TrainCohort", result_selector={"batches.$": "$[0]"}, result_path="$.trained")
         return both.branch(self._train_any_clients()).branch(self._wait_for_devices())
 
     def _train_any_clients(self) -> sfn.Choice:
-        """Skip the map if functions have no clients in this round: on AWS, even an empty Distributed Map may take seconds."""
+        """Skip the map if the round has no Lambda clients: on AWS, even an empty Distributed Map may take seconds."""
         wanted = sfn.Choice(self, "ClientsWanted?")
         wanted.when(
             sfn.Condition.is_present("$.no_batches"), sfn.Pass(self, "NoClients", result=sfn.Result.from_array([]))
@@ -147,10 +149,11 @@ class TrainingWorkflow(Construct):
         return wanted.otherwise(self._train_clients())
 
     def _wait_for_devices(self) -> sfn.Choice:
-        """Wait until enough devices have sent their updates, their time is over, or none was seen for half of it. All three are successes.
-        The holder of the task's token reports them (`edgetrain.api.rounds.add_update`).
+        """Create the states that invite devices or sites, and wait for their updates.
 
-        Step Functions requires a heartbeat that is shorter than the timeout. Sites send none, so they have their own state.
+        The wait succeeds when enough updates have arrived (`edgetrain.api.rounds.add_update` returns the task token), when the time is
+        over, or when no device was seen for half of it. Step Functions requires a heartbeat that is shorter than the timeout. Sites send
+        none, so they have their own state.
         """
         invite = self._invite("InviteDevices", payload(ROUND), "$.device_wait_seconds", "$.device_silence_seconds")
         done = sfn.Pass(self, "DevicesDone", comment="SealRound decides whether there are enough updates.")
@@ -158,14 +161,17 @@ class TrainingWorkflow(Construct):
         for state in (invite, sites):
             state.add_catch(done, errors=TIME_IS_UP).next(done)
         wanted = sfn.Condition.number_greater_than("$.devices", 0)
-        beats = sfn.Condition.number_less_than_json_path("$.device_silence_seconds", "$.device_wait_seconds")
+        has_heartbeat = sfn.Condition.number_less_than_json_path("$.device_silence_seconds", "$.device_wait_seconds")
         choice = sfn.Choice(self, "DevicesWanted?")
-        return choice.when(sfn.Condition.and_(wanted, beats), invite).when(wanted, sites).otherwise(done)
+        return choice.when(sfn.Condition.and_(wanted, has_heartbeat), invite).when(wanted, sites).otherwise(done)
 
     def _invite(
         self, state: str, request: dict[str, Any], seconds: str, silence: str | None = None
     ) -> tasks.LambdaInvoke:
-        """Return a state that hands out work, and waits for the answers. `seconds` and `silence` are the paths of its time limits."""
+        """Create a state that invokes InviteDevices, and waits until its task token is returned.
+
+        `seconds` is the JSONPath of its timeout, and `silence` that of its heartbeat timeout.
+        """
         invite = tasks.LambdaInvoke(
             self,
             state,
@@ -189,7 +195,7 @@ class TrainingWorkflow(Construct):
             self._functions.train_client,
             {**ROUND, "batch": "$.batch", "deadline": "$.deadline", "attempt": "$$.State.RetryCount"},
             timeout=sfn.Timeout.at("$.timeout_seconds"),
-            tries=TRIES_OF_TRAINING,
+            retriers=TRIES_OF_TRAINING,
             keeps_reply=False,
         )
         done = sfn.Pass(
@@ -231,7 +237,7 @@ class TrainingWorkflow(Construct):
         return every_batch
 
     def _wait_for_capacity(self, train: sfn.IChainable, done: sfn.IChainable) -> sfn.Chain:
-        """Note that a batch was throttled, pause for a random time, and try again unless the round's deadline has passed.
+        """Note that a batch was throttled, pause for a random time, and retry unless the round's deadline has passed.
 
         Each batch is an execution with its own history, so the loop adds no events to the run's.
         """
@@ -250,7 +256,7 @@ class TrainingWorkflow(Construct):
         return note.next(pause).next(sfn.Choice(self, "TimeLeft?").when(in_time, train).otherwise(done))
 
     def _aggregate_updates(self) -> sfn.Map:
-        """Sum the few tiles. Their results are in RunsBucket."""
+        """Create the map that aggregates each tile of a round's updates. The partial sums are stored in RunsBucket."""
         every_tile = sfn.Map(
             self,
             "AggregateUpdates",
@@ -389,14 +395,14 @@ class TrainingWorkflow(Construct):
         )
         let_wake_sites(self, self._functions.invite_devices.role)
         # A run that was stopped keeps no room in a privacy budget.
-        looking = iam.Policy(
+        other_runs = iam.Policy(
             self,
             "OtherRuns",
             roles=[self._functions.reserve_privacy.role],
             statements=[iam.PolicyStatement(actions=["states:DescribeExecution"], resources=[executions])],
         )
         logical_id = machine.stack.get_logical_id(cast("sfn.CfnStateMachine", machine.node.default_child))
-        for granting in (policy, looking):
+        for granting in (policy, other_runs):
             acknowledge_resources(
                 granting,
                 [f"arn:<AWS::Partition>:states:<AWS::Region>:<AWS::AccountId>:execution:<{logical_id}.Name>:*"],

@@ -39,7 +39,7 @@ ACCESS: Final = Access(
 
 
 class UpdateExpiry(Construct):
-    """Deletes updates after `days`. Its function cannot read them."""
+    """A scheduled function that deletes updates without noise after `days`. It cannot read them."""
 
     def __init__(
         self,

@@ -40,9 +40,10 @@ STALLED_HOURS: Final = 3
 
 @dataclass(frozen=True, kw_only=True)
 class AlarmSpec:
-    """One alarm, which is raised if `metric` reaches `threshold` for this many periods. Missing data do not raise it.
+    """One alarm, which is raised if `metric` reaches `threshold` in `periods` consecutive periods. Missing data do not raise it.
 
-    `learned`: the threshold is this many standard deviations around the value that CloudWatch predicts.
+    `about` and the runbook's `section` go into its description. With `below`, values at or under the threshold raise it. With `learned`,
+    it uses anomaly detection, and `threshold` is the number of standard deviations around the value that CloudWatch predicts.
     """
 
     metric: cloudwatch.IMetric
@@ -76,7 +77,7 @@ class Alarms(Construct):
         self.all = [self._alarm(name, spec, topic) for name, spec in specs.items()]
 
     def _alarm(self, name: str, spec: AlarmSpec, topic: sns.ITopic | None) -> cloudwatch.Alarm:
-        compared = cloudwatch.ComparisonOperator
+        operators = cloudwatch.ComparisonOperator
         common: dict[str, Any] = {
             "metric": spec.metric,
             "evaluation_periods": spec.periods,
@@ -88,7 +89,9 @@ class Alarms(Construct):
             alarm = cloudwatch.AnomalyDetectionAlarm(self, name, std_devs=spec.threshold, **common)
         else:
             operator = (
-                compared.LESS_THAN_OR_EQUAL_TO_THRESHOLD if spec.below else compared.GREATER_THAN_OR_EQUAL_TO_THRESHOLD
+                operators.LESS_THAN_OR_EQUAL_TO_THRESHOLD
+                if spec.below
+                else operators.GREATER_THAN_OR_EQUAL_TO_THRESHOLD
             )
             alarm = cloudwatch.Alarm(self, name, threshold=spec.threshold, comparison_operator=operator, **common)
         if topic is not None:
@@ -142,13 +145,13 @@ def _of_functions(watched: Watched) -> Mapping[str, AlarmSpec]:
     errors[detect] = api.function(detect, "Errors", "Sum")
     return {
         **{
-            f"{of}DurationNearLimit{number or ''}": AlarmSpec(
+            f"{prefix}DurationNearLimit{number or ''}": AlarmSpec(
                 metric=percent,
                 threshold=NEAR_PERCENT,
                 about=f"a state's function used {NEAR_PERCENT} % of its time-out or more",
                 section="duration-near-the-limit",
             )
-            for of, workflow in (("", federation), ("Training", central))
+            for prefix, workflow in (("", federation), ("Training", central))
             for number, percent in enumerate(workflow.duration_percents())
         },
         # Without a function's name, because the limit is the account's, whichever function uses it up.
@@ -207,20 +210,20 @@ def _of_devices(api: Api) -> Mapping[str, AlarmSpec]:
     }
 
 
-def _of_endpoint(name: str, words: str, endpoint: Endpoint) -> Mapping[str, AlarmSpec]:
-    """Return an endpoint's alarms. A caller's mistake is answered with 4xx, which they do not count."""
+def _of_endpoint(name: str, description: str, endpoint: Endpoint) -> Mapping[str, AlarmSpec]:
+    """Return an endpoint's alarms, whose ids begin with `name`. They do not count 4xx responses, which are the caller's mistakes."""
     return {
         f"{name}EndpointErrors": AlarmSpec(
             metric=endpoint.metric("Invocation5XXErrors", "Sum"),
             threshold=SERVER_ERRORS,
-            about=f"{words} answered {SERVER_ERRORS} or more requests with a server error in five minutes",
+            about=f"{description} answered {SERVER_ERRORS} or more requests with a server error in five minutes",
             section="an-endpoint-fails",
         ),
         f"{name}EndpointLatency": AlarmSpec(
             metric=endpoint.metric("ModelLatency", "p99"),
             threshold=SLOW_MODEL_US,
             periods=SLOW_PERIODS,
-            about=f"one in a hundred requests to {words} took five seconds or longer, for a quarter of an hour",
+            about=f"one in a hundred requests to {description} took five seconds or longer, for a quarter of an hour",
             section="an-endpoint-is-slow",
         ),
     }

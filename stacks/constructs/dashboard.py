@@ -97,26 +97,26 @@ def _trainings(watched: Watched) -> list[cloudwatch.IWidget]:
 
 def _functions(watched: Watched) -> list[cloudwatch.IWidget]:
     federation, central = watched.federation, watched.central
-    every = (federation, central, watched.api)
+    groups = (federation, central, watched.api)
     longest = [*federation.duration_percents(), *central.duration_percents()]
     return _row(
-        _graph("Errors", [metric for group in every for metric in group.every("Errors", "Sum")]),
-        _graph("Throttles", [metric for group in every for metric in group.every("Throttles", "Sum")]),
+        _graph("Errors", [metric for group in groups for metric in group.every("Errors", "Sum")]),
+        _graph("Throttles", [metric for group in groups for metric in group.every("Throttles", "Sum")]),
         _graph("Longest invocation, % of its function's limit", longest),
-        _graph("Cold starts", [metric for group in every for metric in group.cold_starts()]),
+        _graph("Cold starts", [metric for group in groups for metric in group.cold_starts()]),
     )
 
 
 def _api(watched: Watched) -> list[cloudwatch.IWidget]:
     api = watched.api
     answers = [api.answers(metric, "Sum") for metric in ("Count", "4xx", "5xx")]
-    every = [one for one in (*watched.endpoints.values(), watched.shared_endpoint) if one is not None]
+    deployed = [one for one in (*watched.endpoints.values(), watched.shared_endpoint) if one is not None]
     endpoints = [
         endpoint.metric(metric, "Sum")
-        for endpoint in every
+        for endpoint in deployed
         for metric in ("Invocations", "Invocation4XXErrors", "Invocation5XXErrors")
     ]
-    slow = [endpoint.metric("ModelLatency", "p99") for endpoint in every]
+    slow = [endpoint.metric("ModelLatency", "p99") for endpoint in deployed]
     return _row(
         _graph("Requests to the API", answers),
         _graph("Milliseconds of a request", [api.answers("Latency", statistic) for statistic in ("p50", "p99")]),

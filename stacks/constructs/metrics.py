@@ -26,7 +26,7 @@ class WatchedFunction:
 
 @dataclass(frozen=True, kw_only=True)
 class Functions:
-    """Functions of one stack by the name of their state or route. `namespace` contains their own metrics."""
+    """The metrics of one stack's functions, keyed by their state or route. `namespace` contains the custom metrics that they write."""
 
     namespace: str
     functions: Mapping[str, WatchedFunction]
@@ -53,6 +53,7 @@ class Functions:
     def _own(
         self, metric: str, name: str, statistic: str, label: str | None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
+        """Return a custom metric that the function `name` writes."""
         return cloudwatch.Metric(
             namespace=self.namespace,
             metric_name=metric,
@@ -65,7 +66,7 @@ class Functions:
 
 @dataclass(frozen=True, kw_only=True)
 class Workflow(Functions):
-    """The states' functions, and the state machine that calls them."""
+    """The metrics of a state machine, and of the functions that it calls."""
 
     state_machine_arn: str
 
@@ -82,7 +83,7 @@ class Workflow(Functions):
     def measure(
         self, name: str, *, statistic: str = "Sum", label: str | None = None, period: Duration = PERIOD
     ) -> cloudwatch.Metric:
-        """Return one of `edgetrain.support.telemetry.KINDS`, which belongs to the state at the beginning of its name.
+        """Return a custom metric of `edgetrain.support.telemetry.KINDS`. Its `name` begins with that of the state that writes it.
 
         Raises:
             KeyError: there is no such metric.
@@ -100,7 +101,10 @@ class Workflow(Functions):
         )
 
     def duration_percents(self) -> list[cloudwatch.MathExpression]:
-        """Return the longest invocations relative to the functions' own limits, in groups of as many functions as an alarm supports."""
+        """Return the longest invocation as a percentage of its function's time-out.
+
+        There is one expression for each group of functions, because an alarm supports only a limited number of metrics.
+        """
         names = list(self.functions)
         starts = range(0, len(names), limits.ALARM_METRICS)
         return [self._duration_percent(names[start : start + limits.ALARM_METRICS]) for start in starts]
@@ -118,7 +122,7 @@ class Workflow(Functions):
 
 @dataclass(frozen=True, kw_only=True)
 class Federation(Workflow):
-    """`FederatedTraining`."""
+    """The metrics of the state machine `FederatedTraining`."""
 
     def refused_percent(self, period: Duration) -> cloudwatch.MathExpression:
         """Return the percentage of clients in closed rounds whose update does not count."""
@@ -135,7 +139,7 @@ class Federation(Workflow):
 
 @dataclass(frozen=True, kw_only=True)
 class Api(Functions):
-    """The routes' functions, and the API that calls them."""
+    """The metrics of the HTTP API, and of its routes' functions."""
 
     api_id: str
     stage: str
@@ -156,7 +160,7 @@ class Api(Functions):
         return self._own("AddDeviceReportStalled", "AddDeviceReport", "Average", None, HOUR)
 
     def rollouts(self) -> dict[str, cloudwatch.Metric]:
-        """Return the number of devices on which a version `failed`, or of roll-outs that were `halted` because of it."""
+        """Return two metrics: `failed` counts devices on which a version failed, and `halted` the roll-outs that this halted."""
         return {
             name: self._own(f"AddDeviceReport{name.title()}", "AddDeviceReport", "Sum", None)
             for name in ("failed", "halted")
@@ -175,7 +179,7 @@ class Api(Functions):
 
 @dataclass(frozen=True, kw_only=True)
 class Endpoint:
-    """An endpoint by its physical name."""
+    """The metrics of the SageMaker endpoint with this physical name."""
 
     name: str
 

@@ -21,7 +21,7 @@ from stacks.packaging.notebooks import notebook_project
 
 #: It includes Python 3.12.
 PLATFORM: Final = "notebook-al2023-v1"
-#: TensorFlow, the CDK and the embedded cloud need about four.
+#: TensorFlow, the CDK and the embedded cloud need about 4 GB.
 VOLUME_GIGABYTES: Final = 20
 IDLE_MINUTES: Final = 60
 START: Final = Path(__file__).with_name("notebook_start.sh")
@@ -101,7 +101,7 @@ class NotebookInstance(Construct):
         self.name = instance.attr_notebook_instance_name
 
     def _role(self, storage: Storage, project: assets.Asset, machines: Sequence[sfn.StateMachine]) -> iam.Role:
-        """Allow exactly the calls of the notebooks' libraries."""
+        """Create the instance's role, which allows exactly the calls that the notebooks' libraries make."""
         stack = Stack.of(self)
         stacks, logs, own_logs, *executions = (
             ("cloudformation", f"stack/{stack.stack_name.removesuffix('Central')}*/*"),
@@ -117,7 +117,7 @@ class NotebookInstance(Construct):
             ("logs:CreateLogGroup", "logs:CreateLogStream", "logs:PutLogEvents"): [_arn(stack, *own_logs)],
             ("s3:GetObject",): [project.bucket.arn_for_objects(project.s3_object_key)],
         }
-        statements = [iam.PolicyStatement(actions=list(actions), resources=on) for actions, on in grants.items()]
+        statements = [iam.PolicyStatement(actions=list(actions), resources=arns) for actions, arns in grants.items()]
         role = iam.Role(
             self,
             "Role",
@@ -131,7 +131,9 @@ class NotebookInstance(Construct):
             own_logs,
             *(("states", f"execution:{_spelled(machine, stack)}:*") for machine in machines),
         )
-        patterns = (f"arn:<AWS::Partition>:{service}:<AWS::Region>:<AWS::AccountId>:{it}" for service, it in spelled)
+        patterns = (
+            f"arn:<AWS::Partition>:{service}:<AWS::Region>:<AWS::AccountId>:{resource}" for service, resource in spelled
+        )
         acknowledge_resources(role, patterns, IDS_COME_LATER)
         return role
 

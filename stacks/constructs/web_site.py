@@ -106,12 +106,12 @@ class WebSite(Construct):
         Args:
             scope: the stack.
             construct_id: its name there.
-            settings: its price class, and its domain where it has one.
+            settings: its price class, and its domain if it has one.
             api_host: the API's own host, `ID.execute-api.REGION.amazonaws.com`, whose stage is called `api`.
             sign_in_url: `https://DOMAIN.auth.REGION.amazoncognito.com`: the page asks it for tokens.
-            models: presigned downloads of the page come from here.
-            runs: rounds' models come from here, and updates go there.
-            pictures: what reviewers look at comes from here.
+            models: the bucket from which the page downloads models by presigned URLs.
+            runs: the bucket from which the page downloads global models, and to which it uploads updates.
+            pictures: the bucket with the images that reviewers see.
         """
         super().__init__(scope, construct_id)
         self.bucket = self._bucket()
@@ -145,9 +145,9 @@ class WebSite(Construct):
         access = cloudfront.S3OriginAccessControl(
             self, "AccessControl", origin_access_control_name=_account_wide_name("site")
         )
-        own_name: dict[str, Any] = {}
+        custom_domain: dict[str, Any] = {}
         if settings.domain and settings.certificate:
-            own_name = {
+            custom_domain = {
                 "domain_names": [settings.domain],
                 "certificate": acm.Certificate.from_certificate_arn(self, "Certificate", settings.certificate),
             }
@@ -187,14 +187,14 @@ class WebSite(Construct):
                     compress=False,  # CloudFront only compresses responses that it may cache.
                 )
             },
-            **own_name,
+            **custom_domain,
         )
-        reasons = REASONS if own_name else {**REASONS, "AwsSolutions-CFR4": OWN_CERTIFICATE}
+        reasons = REASONS if custom_domain else {**REASONS, "AwsSolutions-CFR4": OWN_CERTIFICATE}
         acknowledge(distribution, reasons)
         return distribution
 
     def _headers(self, *, connects_to: list[str], shows: list[str]) -> cloudfront.ResponseHeadersPolicy:
-        """Return the security headers of every response."""
+        """Create the security headers of every response. The page may fetch from `connects_to`, and show images from `shows`."""
         header = cloudfront.ResponseCustomHeader
         return cloudfront.ResponseHeadersPolicy(
             self,

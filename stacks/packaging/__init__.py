@@ -1,1 +1,1 @@
-"""Lambda layers from locked wheels, without Docker. Nothing here imports the CDK."""
+"""Build contexts of container images, first models, and the notebooks' files. Nothing here imports the CDK."""

@@ -20,7 +20,7 @@ FILES: Final = (
 
 
 def notebook_project(cache: Path = CACHE, project: Path = PROJECT) -> Path:
-    """Return a folder with these files, with the project's layout, from the cache if possible.
+    """Return a cached folder with the project's files that a notebook instance needs, in the project's layout.
 
     Raises:
         UsageError: `project` is not a checkout, and therefore has no notebooks.

@@ -50,7 +50,7 @@ class ServingArtifacts:
 
 
 def build_serving(tasks: Sequence[str], cache: Path = CACHE) -> ServingArtifacts:
-    """Return the artifacts of these tasks, from the cache if possible.
+    """Return the build contexts of the serving and training images, and the first models of `tasks`, from the cache if possible.
 
     Raises:
         PermanentError: a first model cannot be created, because its source is not installed, or is not the expected one.
@@ -63,7 +63,7 @@ def build_serving(tasks: Sequence[str], cache: Path = CACHE) -> ServingArtifacts
 
 
 def image_context(cache: Path, project: Path = PROJECT, patterns: Sequence[str] = SERVING_CONTEXT) -> Path:
-    """Return a build context as a folder with the project's layout."""
+    """Return a cached folder with the files of `project` that match `patterns`, for use as a Docker build context."""
     return cached_folder(cache, contents(project, patterns))
 
 

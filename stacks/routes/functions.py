@@ -45,7 +45,7 @@ FUNCTIONS: Final = {name: _ROUTES[name] for name in (*ORDER, *_ROUTES)}
 
 @dataclass(frozen=True, kw_only=True)
 class RouteFunctions:
-    """What the functions of one `stack` may refer to. `urls` are variables that this stack knows."""
+    """Creates the routes' functions in `stack`, with the resources that they refer to. `urls` are added to their possible variables."""
 
     stack: Stack
     target: Target
@@ -61,7 +61,7 @@ class RouteFunctions:
     signs_rollouts: bool
 
     def create(self, name: str) -> LeastPrivilegeFunction:
-        """Create the function of this name."""
+        """Create the function `name`, a key of `FUNCTIONS`, with the grants and environment variables that its routes declare."""
         spec = next(iter(FUNCTIONS[name].values())).function
         if "Sign" in spec.publisher and not self.signs_rollouts:
             spec = replace(spec, access=Access(), publisher=())
@@ -105,6 +105,7 @@ class RouteFunctions:
         )
 
     def _grants(self, spec: Function) -> list[iam.PolicyStatement]:
+        """Return the statements that `Access` cannot express: for the publisher's key, the mask keeper and the account's quota."""
         grants = [
             iam.PolicyStatement(actions=[f"kms:{action}"], resources=[self.publisher.key_arn])
             for action in spec.publisher

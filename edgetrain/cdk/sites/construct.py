@@ -44,8 +44,9 @@ class Site(Construct):
     Attributes:
         bucket: The site's key, its work in progress, and its audit log.
         state_machine: Does one piece of work for each execution.
-        functions: `SiteWake`, which the operator may invoke; `SiteCourier`, which cannot read data; and `SiteTrain`, which cannot speak.
-            With the policy's `instance_type`, SageMaker jobs take the place of `SiteTrain` (docs/sites.md#long-work-at-a-site).
+        functions: `SiteWake`, which the operator may invoke; `SiteCourier`, which talks to the operator but cannot read data; and
+            `SiteTrain`, which reads data but can reach only S3. With the policy's `instance_type`, SageMaker jobs take the place of
+            `SiteTrain` (docs/sites.md#long-work-at-a-site).
     """
 
     def __init__(
@@ -101,6 +102,7 @@ class Site(Construct):
             CfnOutput(self, f"{name}Output", value=value).override_logical_id(SITE_OUTPUT_PREFIX + name)
 
     def _train(self, rules: SitePolicy, layers: Layers) -> LeastPrivilegeFunction | SiteTrainingJob:
+        """Create what reads the data and trains, in an isolated VPC: a function, or a SageMaker job if the policy has an instance type."""
         data = site_walls.data_grants(self, rules)
         grants = [statement for bucket, objects in data for statement in bucket_statements(objects, bucket)]
         if rules.data_keys:
@@ -134,6 +136,7 @@ class Site(Construct):
         return train
 
     def _wake(self, rules: SitePolicy, layers: Layers, machine: sfn.IStateMachine) -> LeastPrivilegeFunction:
+        """Create the function that the operator's account may invoke to start the site's state machine."""
         wake = self._function(
             "SiteWake",
             layers.plain,
@@ -160,6 +163,7 @@ class Site(Construct):
         grants: Sequence[iam.PolicyStatement] = (),
         **more: Any,
     ) -> LeastPrivilegeFunction:
+        """Create one of the site's functions. `objects` is its access to the site's bucket, and `seconds` its time limit."""
         function = LeastPrivilegeFunction(
             self,
             f"{name}Function",
@@ -179,6 +183,7 @@ class Site(Construct):
 
 
 def _check(stack: Stack, rules: SitePolicy) -> None:
+    """Raise `SiteInvalid` if the policy is not for the stack's account, or if the stack already has a `Site`."""
     if rules.account is None:
         raise SiteInvalid(
             "the policy has no account, so the site is a server and needs no stack: run `edgetrain site serve`"

@@ -1,4 +1,4 @@
-"""The SageMaker job that takes the place of a site's function that trains: its image, its role, and the request that starts it."""
+"""The SageMaker job that trains at a site instead of a Lambda function: its image, its role, and the request that starts it."""
 
 import math
 from collections.abc import Sequence
@@ -48,7 +48,10 @@ class SiteTrainingJob(Construct):
         ).role
 
     def fields(self, step: str, seconds: int | str) -> dict[str, Any]:
-        """Return the fields of a state that does a step of the attempt in its input. `seconds` is the time limit, or its path."""
+        """Return the fields of a state that runs `step` as a job, for the attempt that the state's input names.
+
+        `seconds` is the time limit: a number, or a JSONPath to one.
+        """
         is_path, network = isinstance(seconds, str), self._network
         parameters = {
             "TrainingJobName.$": f"States.Format('{JOB_PREFIX}{{}}-{step}', $.attempt)",
@@ -57,7 +60,7 @@ class SiteTrainingJob(Construct):
             "HyperParameters": {"step": step, "attempt.$": "$.attempt", **policy_parts(self._policy)},
             # Without a region boto3 would call S3 in us-east-1, which the VPC's endpoint does not reach.
             "Environment": {"SITE_BUCKET": self._bucket.bucket_name, "AWS_DEFAULT_REGION": Aws.REGION},
-            # SageMaker requires the place. The job leaves no files for it.
+            # SageMaker requires an output path. The job writes no files to it.
             "OutputDataConfig": {"S3OutputPath": self._bucket.s3_url_for_object(f"{layout.OUTBOX}jobs")},
             "ResourceConfig": {
                 "InstanceCount": 1,

@@ -1,4 +1,4 @@
-"""The walls within a site: what each function may do in the site's bucket, and the network from which only S3 can be reached."""
+"""Isolation within a site: what each function may do in the site's bucket, and the network from which only S3 can be reached."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -69,7 +69,7 @@ def site_bucket(scope: Construct) -> s3.Bucket:
 
 
 def hide_key(bucket: s3.Bucket, courier: iam.IRole) -> None:
-    """Refuse the site's private keys to all roles but the courier's, also to administrators."""
+    """Deny access to the site's private keys to every principal, including administrators, except the role of SiteCourier."""
     files = map(bucket.arn_for_objects, (layout.KEY_FILE, layout.PEER_KEY_FILE))
     statement = _denied("HiddenKey", ["s3:GetObject", "s3:GetObjectVersion", "s3:PutObject"], *files)
     statement.add_condition("ArnNotEquals", {"aws:PrincipalArn": courier.role_arn})
@@ -77,7 +77,10 @@ def hide_key(bucket: s3.Bucket, courier: iam.IRole) -> None:
 
 
 def data_grants(scope: Construct, policy: SitePolicy) -> list[tuple[s3.IBucket, Objects]]:
-    """Return each bucket with data, and the grant to read its tasks' prefixes: the folder with this name, or the single object."""
+    """Return each bucket that has data of the policy's tasks, with read access to those data.
+
+    A location without a final slash may be a folder or a single object, so both are granted.
+    """
     by_bucket: dict[str, set[str]] = {}
     for bucket, prefix in filter(None, (task.in_s3 for task in policy.tasks.values())):
         is_folder = not prefix or prefix.endswith("/")
@@ -89,7 +92,7 @@ def data_grants(scope: Construct, policy: SitePolicy) -> list[tuple[s3.IBucket, 
 
 
 def closed_network(scope: Construct, own: s3.IBucket, data: Sequence[s3.IBucket]) -> Network:
-    """Create a VPC without a way out, except to the site's own bucket and, for reading, to those with its data."""
+    """Create a VPC that reaches only S3: the site's bucket `own`, and the `data` buckets for reading."""
     vpc = ec2.Vpc(
         scope,
         "Network",

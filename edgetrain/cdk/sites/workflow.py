@@ -1,4 +1,7 @@
-"""A site's state machine: ask, train, send; and after a run's last round, compare. Its definition has the site's policy."""
+"""A site's state machine: ask for work, train, and send the result; after a run's last round, also compare models.
+
+Its definition contains the site's policy.
+"""
 
 import json
 from typing import Final
@@ -87,23 +90,23 @@ class SiteWorkflow(Construct):
     def _transferring(
         self, state: str, request: dict[str, str], failed: sfn.Fail, *, keeps_reply: bool
     ) -> tasks.LambdaInvoke:
-        """Return a step of the courier. If it fails for good, the courier tells the round, so that it does not wait."""
-        step, giving_up = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
+        """Create a state that invokes SiteCourier. If all retries fail, the failure is reported, so that the round does not wait."""
+        step, fail_step = ({"step": name, "policy": self._policy} for name in (state.lower(), "fail"))
         task = invoke(
-            self, state, self._courier, request, tries=TRIES_OF_TRANSFERS, keeps_reply=keeps_reply, constants=step
+            self, state, self._courier, request, retriers=TRIES_OF_TRANSFERS, keeps_reply=keeps_reply, constants=step
         )
-        tell = invoke(self, f"GiveUp{state}", self._courier, request, keeps_reply=False, constants=giving_up)
-        task.add_catch(tell.next(failed), errors=[sfn.Errors.ALL], result_path="$.failure")
+        report_failure = invoke(self, f"GiveUp{state}", self._courier, request, keeps_reply=False, constants=fail_step)
+        task.add_catch(report_failure.next(failed), errors=[sfn.Errors.ALL], result_path="$.failure")
         return task
 
     def _reading(self) -> Working:
-        """Return the state in which the role that trains only opens the data."""
+        """Create the state of an owner's trial, which only opens the data with the role that trains."""
         if isinstance(self._train, LeastPrivilegeFunction):
             return self._invoking(self._train, "Read", "read")
         return job_state(self, "Read", self._train.fields("read", limits.SITE_JOB_SECONDS))
 
     def _working(self, send: sfn.IChainable) -> tuple[list[Working], Working]:
-        """Return the states in which data are read: those that train, beginning with the first, and the one that compares."""
+        """Create the states that read data. Return those that train, with the entry state first, and the one that compares models."""
         train = self._train
         if isinstance(train, LeastPrivilegeFunction):
             return [self._invoking(train, "Train", "work")], self._invoking(train, "Compare", "compare")
