@@ -12,12 +12,12 @@ Tensors = Mapping[str, npt.NDArray[np.float32]]
 
 
 def without_auxiliary(model: Tensors) -> dict[str, npt.NDArray[np.float32]]:
-    """Return the weights of a global model."""
+    """Return only the weights of a global model, without the auxiliary tensors of its strategy."""
     return {name: values for name, values in model.items() if AUXILIARY not in name}
 
 
 def first_global_model(body: bytes, exchanged: TaskSpec) -> bytes:
-    """Return the file with which a run begins: `body`, a model's weights, and zeros for the auxiliary tensors in `exchanged`."""
+    """Return a run's first global model: the safetensors file `body`, plus zeros for the auxiliary tensors in `exchanged`."""
     zeros = {
         tensor.name: np.zeros(tensor.shape, np.float32) for tensor in exchanged.weights if AUXILIARY in tensor.name
     }

@@ -19,21 +19,21 @@ Float32 = npt.NDArray[np.float32]
 
 
 def bound_of(name: str, statistics: Collection[str], number_format: NumberFormat, examples: int) -> float:
-    """Return the largest magnitude that a number of a tensor may have in the update of a client with `examples`.
+    """Return the largest magnitude allowed in the tensor `name` of an update that was trained on this many `examples`.
 
-    Moving means and variances have the magnitude of the data. They may change by as much as the sums have room for, in which a client is
-    weighted by its number of examples.
+    For weights, this is the run's `max_abs_delta`. `statistics` names the moving means and variances, which have the magnitude of the data.
+    They may change by as much as fits into the sums, after weighting by the number of examples.
     """
     return LARGEST_WHOLE * unit_of(number_format) / examples if name in statistics else number_format.max_abs_delta
 
 
 def kept_by_clients(spec: TaskSpec, norm_statistics: NormStatistics) -> tuple[str, ...]:
-    """Return the names of the tensors that clients keep to themselves. An update has zeros for them."""
+    """Return the names of the moving means and variances that stay with the clients. An update has zeros for them."""
     return tuple(name for name in spec.statistics if AUXILIARY not in name) if norm_statistics == "local" else ()
 
 
 def check_kept(name: str, part: Float32, *, client: str = "") -> None:
-    """Check that `part`, of a statistic that clients keep, is all zeros.
+    """Check that `part` is all zeros. It belongs to `name`, a moving mean or variance that must stay with the client.
 
     Raises:
         UpdateOutOfBounds: a value is not zero.
@@ -49,7 +49,15 @@ def check_kept(name: str, part: Float32, *, client: str = "") -> None:
 def check_values(
     name: str, part: Float32, bound: float, *, is_statistic: bool = False, client: str = "", advice: str = ""
 ) -> None:
-    """Check that every element of `part` is finite and in [-bound, bound], which is from `bound_of`. `advice` ends a message.
+    """Check that every element of `part` is finite and in [-bound, bound].
+
+    Args:
+        name: the tensor's name.
+        part: some or all of the tensor's values in an update.
+        bound: the result of `compute_value_bound`.
+        is_statistic: whether the tensor is a moving mean or variance, for which the error suggests another remedy.
+        client: the client that the error is attributed to.
+        advice: text to append to the error's message.
 
     Raises:
         UpdateNotFinite, UpdateOutOfBounds: the message contains `name`.
@@ -74,7 +82,7 @@ def check_values(
 
 
 def check_norm(norm: float, bound: float | None, *, client: str = "", advice: str = "") -> None:
-    """Check that `norm` is at most `bound`. Without a bound, every norm is valid.
+    """Check that an update's `norm` is at most `bound`, if there is one. `advice` is appended to the error's message.
 
     Raises:
         UpdateNormExceeded: the norm is larger.

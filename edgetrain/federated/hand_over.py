@@ -20,8 +20,9 @@ EVENTS_ONCE: Final = 25
 
 
 def rounds_per_execution(run_input: RunInput) -> int:
-    """Return after how many rounds a run is handed over: the requested number, or fewer if the tiles of a round would
-    take more than half of the budget. The other half is for hand-overs.
+    """Return the number of rounds after which a run is handed over to a new execution.
+
+    This is the requested number, or fewer if they would use over half of the budget of history events. The other half is for hand-overs.
     """
     return max(1, min(run_input.rounds_per_execution, limits.HISTORY_BUDGET // 2 // _events_of_round(run_input)))
 
@@ -34,19 +35,19 @@ def hands_over_after(run_input: RunInput, round_number: int) -> bool:
 
 
 def check_length(run_input: RunInput) -> None:
-    """Refuse a run whose first execution, which runs its part and waits for all others, would have too long a history.
+    """Refuse a run whose first execution would have too many history events. It runs some rounds, then waits for all hand-overs.
 
     Raises:
         ValueError: the message contains what was expected.
     """
-    share = rounds_per_execution(run_input)
-    hand_overs = -(-run_input.rounds // share) - 1
-    events = EVENTS_ONCE + share * _events_of_round(run_input) + hand_overs * EVENTS_OF_HAND_OVER
+    per_execution = rounds_per_execution(run_input)
+    hand_overs = -(-run_input.rounds // per_execution) - 1
+    events = EVENTS_ONCE + per_execution * _events_of_round(run_input) + hand_overs * EVENTS_OF_HAND_OVER
     if events > limits.HISTORY_BUDGET:
         raise ValueError(
-            f"rounds is {run_input.rounds}: its history would have {events} events (tiles in a round: {_tiles(run_input)}, rounds in an "
-            f"execution: {share}): expected at most {limits.HISTORY_BUDGET}; choose fewer rounds, a larger updates_per_tile or a "
-            "larger rounds_per_execution"
+            f"rounds is {run_input.rounds}: its history would have {events} events (tiles in a round: {_tiles(run_input)}, "
+            f"rounds in an execution: {per_execution}): expected at most {limits.HISTORY_BUDGET}; choose fewer rounds, a larger "
+            "updates_per_tile or a larger rounds_per_execution"
         )
 
 

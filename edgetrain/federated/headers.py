@@ -56,7 +56,7 @@ class MemorySource:
         self._body, self.size = memoryview(body), len(body)
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
-        """See `ByteSource`."""
+        """Fill `buffer` with the bytes from `offset` on."""
         buffer[:] = self._body[offset : offset + len(buffer)]
 
 
@@ -68,7 +68,7 @@ class CachedSource:
         self._body: memoryview | None = None
 
     def read_into(self, offset: int, buffer: memoryview) -> None:
-        """See `ByteSource`."""
+        """Fill `buffer` with the bytes from `offset` on. The first call reads the whole source."""
         if self._body is None:
             body = memoryview(bytearray(self.size))
             self._source.read_into(0, body)
@@ -141,7 +141,7 @@ def check_tensors(header: Header, expected: Sequence[TensorSpec], *, client: str
 
 
 def check_metadata(header: Header, expected: Mapping[str, str], *, client: str = "") -> None:
-    """Check that the update's metadata match its receipt.
+    """Check that an update's metadata have the `expected` values, which come from its receipt.
 
     Raises:
         WrongNumExamples: the number of examples differs.
@@ -156,6 +156,7 @@ def check_metadata(header: Header, expected: Mapping[str, str], *, client: str =
 
 
 def _parsed(text: bytes, data_begin: int, size: int, client: str) -> Header:
+    """Parse a header's JSON, and check that its tensors fill the file from byte `data_begin` to `size` without gaps."""
     try:
         if text[:1] != b"{":
             raise ValueError("it does not start with {")
@@ -199,6 +200,7 @@ def _metadata(document: Any) -> dict[str, str]:
 
 
 def _no_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Return a JSON object's pairs as a dict. Refuse duplicate names, and strings that UTF-8 cannot encode."""
     document = dict(pairs)
     if len(document) != len(pairs):
         raise ValueError("a name occurs twice")

@@ -18,18 +18,18 @@ from edgetrain.contracts import Availability, OpenRound, RunInput, TicketRow
 #: A device that is not charging does not train below this battery level.
 LEAST_BATTERY: Final = 0.3
 Reason = Literal["power", "network", "idle"]
-#: For this many check-in intervals, and at most this many seconds, only clients that were drawn may join.
+#: The head start of the clients that were drawn: this many check-in intervals, and at most this many seconds.
 DRAWN_PAUSES: Final = 2
 DRAWN_SECONDS: Final = 10
 #: A ticket frees its seat after this silence. It can be short, because the update of a client that comes back still counts.
 SILENT_SECONDS: Final = 1.5 * limits.HEARTBEAT_SECONDS
-#: The shortest time between two looks at all tickets of a round, and how many of them are read a second on average.
+#: A sweep reads all tickets of a round. The shortest time between two sweeps, and the average number of tickets read per second.
 SWEEP_SECONDS: Final = 2
 SWEPT_A_SECOND: Final = 300
 
 
 def seats(run_input: RunInput) -> int:
-    """Return the number of tickets of a round: `over_select` times the number of devices wanted, because some drop out."""
+    """Return how many tickets a round gives out at once: `over_select` times the number of devices wanted, because some drop out."""
     return math.ceil(run_input.devices * run_input.over_select)
 
 
@@ -45,21 +45,21 @@ def is_invited(opened: OpenRound, client: str, now: float, pause: float) -> bool
     are switched off: a round that waited only for them would get no update, and give up after half of its time. `pause` is the
     time between two requests of a client. In a large fleet only a part of the clients asks in time, so more of them are drawn.
     """
-    patience = min(DRAWN_PAUSES * pause, DRAWN_SECONDS, (opened.deadline - opened.opened_at) / 4)
-    if now >= opened.opened_at + patience:
+    head_start = min(DRAWN_PAUSES * pause, DRAWN_SECONDS, (opened.deadline - opened.opened_at) / 4)
+    if now >= opened.opened_at + head_start:
         return True
     digest = hashlib.sha256(f"{opened.seed}/{opened.run_id}/{opened.round}/{client}".encode()).digest()
-    return int.from_bytes(digest[:8]) < opened.share * max(1, pause / patience) * 2**64
+    return int.from_bytes(digest[:8]) < opened.share * max(1, pause / head_start) * 2**64
 
 
 def is_lost(ticket: TicketRow, now: float) -> bool:
-    """Return whether a ticket without an answer was handed back, or has fallen silent."""
+    """Return whether an unanswered ticket was handed back, or its client has sent no heartbeat for `SILENT_SECONDS`."""
     seen_at = ticket.given_at if ticket.seen_at is None else ticket.seen_at
     return ticket.state == "GIVEN" and now - seen_at >= SILENT_SECONDS
 
 
 def count_free_seats(opened: OpenRound, tickets: Iterable[TicketRow], now: float) -> int:
-    """Return how many of an opening's tickets need no seat: they are lost, declined or refused."""
+    """Return how many seats of an open round can be given out again, because their tickets are lost, declined or refused."""
     own = (ticket for ticket in tickets if ticket.is_evaluation == opened.is_evaluation)
     return sum(ticket.state == "REFUSED" or is_lost(ticket, now) for ticket in own)
 
@@ -76,7 +76,7 @@ def ticket_id(opened: OpenRound, client: str) -> str:
 
 
 def waits_for(availability: Availability) -> Reason | None:
-    """Return what keeps a client from training now: power, a metered network, or a machine in use."""
+    """Return what keeps a client from training now (low battery, a metered network, or a machine in use), or None."""
     if availability.battery is not None and availability.battery < LEAST_BATTERY and not availability.charging:
         return "power"
     if availability.unmetered is False:

@@ -39,42 +39,54 @@ def make_next_model(
     round_number: int = 1,
     share: float | None = None,
 ) -> None:
-    """Combine partial sums and write the next global model as a whole safetensors file.
+    """Add a round's partial sums, apply the strategy, and write the next global model as a safetensors file.
 
-    Tensors named in `statistics` get the plain mean of the clients' changes, unless they are auxiliary tensors that the strategy decides
-    about. `state` is the strategy's state after the previous round (None in the first round), and `write_state` receives the state after
-    this one; both map the arrays' names to raw little-endian float64 in the model's order. With `ranges` the partial results are those of a
-    robust rule instead of the mean, range by range (`combining`). For `share` see `Sums`.
+    Args:
+        partials: the partial sum of each tile.
+        base: the current global model's safetensors file.
+        specs: the model's tensors, in order.
+        weight: the total weight of the summed updates.
+        number_format: the fixed-point format of the sums.
+        strategy: computes the next parameters from the sums.
+        write: receives the new file, piece by piece.
+        state: the strategy's state after the previous round, by array name, as raw little-endian float64. None in the first round.
+        write_state: by array name, receives the state after this round, in the same form.
+        statistics: names of the tensors that get the plain mean of the clients' changes. The strategy may override that for auxiliary
+            tensors.
+        ranges: whether `partials` are a robust rule's results for consecutive ranges of the parameters (`combine_updates`), instead of
+            sums.
+        round_number: passed on to the strategy.
+        share: the weight of the round's clients as a fraction of all clients' weight, if known. Passed on to the strategy.
 
     Raises:
         ValueError: there is no partial sum, one does not have the model's size, `weight` is not positive, or the arrays of the state do not
             match the strategy's.
     """
     parameters = sum(spec.size for spec in specs)
-    partials, kind = ([Ranges(partials)], "<f8") if ranges else (partials, "<i8")
+    partials, dtype = ([Ranges(partials)], "<f8") if ranges else (partials, "<i8")
     divisor, fraction_bits = (1, 0) if ranges else (weight, number_format.fraction_bits)
     parts, block_size = _parts(specs, strategy)
     longest = max((stop - start for start, stop in parts), default=0)
-    memory = StateArrays(strategy, parameters, longest, state, write_state or {})
+    state_arrays = StateArrays(strategy, parameters, longest, state, write_state or {})
     wholes = np.zeros(count_of(specs, statistics), np.int64)
     sizes = {8 * parameters, 8 * (parameters + len(wholes))}  # partial sums of earlier versions have no wholes
     if weight <= 0 or not partials or any(partial.size not in sizes for partial in partials):
         raise ValueError(f"expected partial sums of {max(sizes)} bytes and a positive weight, not {weight}")
     for partial in partials:
         if partial.size > 8 * parameters:
-            some = np.empty(len(wholes), "<i8")
-            partial.read_into(8 * parameters, some.data.cast("B"))
-            wholes += some
+            partial_wholes = np.empty(len(wholes), "<i8")
+            partial.read_into(8 * parameters, partial_wholes.data.cast("B"))
+            wholes += partial_wholes
     header = read_header(base)
     check_tensors(header, specs)
     reader = ParameterReader(base, header, specs)
     write(header_bytes(specs))
     params = np.empty(longest, np.float32)
-    total, addend = (np.empty(len(params), kind) for _ in range(2))
-    # The position of each statistic's first number among the wholes, less that among all parameters.
+    total, addend = (np.empty(len(params), dtype) for _ in range(2))
+    # The position of each statistic's first number among the wholes, minus its position among all parameters.
     shifts = {
-        name: among.start - place.start
-        for name, (place, among) in zip(
+        name: among_wholes.start - place.start
+        for name, (place, among_wholes) in zip(
             (spec.name for spec in specs if spec.name in statistics and spec.size),
             places(specs, statistics, 0, parameters),
             strict=True,
@@ -83,44 +95,46 @@ def make_next_model(
 
     shapes = {spec.name: spec.shape for spec in specs if takes_whole_tensors(strategy)}
 
-    def wholes_of(name: str, first: int, count: int) -> Int64:
+    def get_wholes(name: str, first: int, count: int) -> Int64:
         return wholes[first + shifts[name] : first + shifts[name] + count]
 
     @cache
-    def mean_of(group: str) -> npt.NDArray[np.float64]:
+    def compute_group_mean(group: str) -> npt.NDArray[np.float64]:
         name = group + AUXILIARY + ONLY
         place, shape = dict(spans(specs, 0, parameters))[name], next(spec.shape for spec in specs if spec.name == name)
-        rests = np.empty(place.stop - place.start, kind)
+        rests = np.empty(place.stop - place.start, dtype)
         _add(partials, place.start, rests, np.empty_like(rests))
-        exact = joined(rests, wholes_of(name, place.start, len(rests)), number_format)
+        exact = joined(rests, get_wholes(name, place.start, len(rests)), number_format)
         return Sums(exact, divisor, fraction_bits).mean().reshape(shape)
 
-    def sums_of(name: str, values: npt.NDArray[Any]) -> Sums:
-        return Sums(values, divisor, fraction_bits, name, round_number, share, mean_of, shapes.get(name, ()))
+    def make_sums(name: str, values: npt.NDArray[Any]) -> Sums:
+        return Sums(values, divisor, fraction_bits, name, round_number, share, compute_group_mean, shapes.get(name, ()))
 
     for start, stop in parts:
         count = stop - start
         reader.read(start, params[:count])
         _add(partials, start, total[:count], addend[:count])
-        memory.read(start, params[:count])
+        state_arrays.read(start, params[:count])
         for name, span in spans(specs, start, stop):
             for low in range(span.start, span.stop, block_size):
                 block, averaged = slice(low, min(low + block_size, span.stop)), None
                 if name in shifts:
-                    large = wholes_of(name, start + low, block.stop - low)
+                    block_wholes = get_wholes(name, start + low, block.stop - low)
                     averaged = _averaged(
-                        strategy, params[block], sums_of(name, joined(total[block], large, number_format))
+                        strategy, params[block], make_sums(name, joined(total[block], block_wholes, number_format))
                     )
-                    total[block] += large * steps_of_unit(number_format)  # the source of the state
-                following, remembered = strategy.apply(params[block], memory.block(block), sums_of(name, total[block]))
-                memory.replace(block, remembered)
-                params[block] = following if averaged is None else averaged
+                    total[block] += block_wholes * steps_of_unit(number_format)  # the source of the state
+                next_params, next_state = strategy.apply(
+                    params[block], state_arrays.block(block), make_sums(name, total[block])
+                )
+                state_arrays.replace(block, next_state)
+                params[block] = next_params if averaged is None else averaged
         write(params[:count].astype("<f4", copy=False).data.cast("B"))
-        memory.write(count)
+        state_arrays.write(count)
 
 
 def _parts(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[int, int]], int]:
-    """Return the ranges of the parameters that are in memory together, and the most that the strategy gets in one call."""
+    """Return the ranges of parameters to load at once, and the largest number of parameters that the strategy gets in one call."""
     sizes = [spec.size for spec in specs if spec.size]
     if takes_whole_tensors(strategy):
         return list(pairwise(accumulate(sizes, initial=0))), max(sizes, default=1)
@@ -128,7 +142,7 @@ def _parts(specs: Sequence[TensorSpec], strategy: Strategy) -> tuple[list[tuple[
 
 
 def _add(partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], addend: npt.NDArray[Any]) -> None:
-    """Fill `total` with the sum of the partial sums from parameter `start` on."""
+    """Fill `total` with the sum of the partial sums from parameter `start` on. `addend` is scratch space of the same length."""
     for number, partial in enumerate(partials):
         partial.read_into(8 * start, (addend if number else total).data.cast("B"))
         if number:
@@ -136,14 +150,14 @@ def _add(partials: Sequence[ByteSource], start: int, total: npt.NDArray[Any], ad
 
 
 def _averaged(strategy: Strategy, values: Float32, sums: Sums) -> Float32:
-    """Return the next values of a statistic or of an auxiliary tensor."""
+    """Return the next values of a moving mean or variance, or of an auxiliary tensor: by the plain mean, or by `apply_further`."""
     if AUXILIARY in sums.tensor and isinstance(strategy, WithAuxiliary):
         return strategy.apply_further(values.copy(), sums)
     return PLAIN_MEAN.apply(values, {}, sums)[0]
 
 
 class StateArrays:
-    """The state of one chunk of the parameters: read or initialised, returned in blocks, and written."""
+    """A buffer for the strategy's state, such as its moments, that holds one chunk of the parameters at a time."""
 
     def __init__(
         self,
@@ -181,11 +195,11 @@ class StateArrays:
         return {name: array[block] for name, array in self._arrays.items()}
 
     def replace(self, block: slice, following: State) -> None:
-        """Store the next state of that part."""
+        """Replace the state of a part of the chunk with `following`."""
         for name, array in self._arrays.items():
             array[block] = following[name]
 
     def write(self, count: int) -> None:
-        """Write the chunk's first `count` elements."""
+        """Write out the state of the chunk's first `count` parameters."""
         for name, write in self._writes.items():
             write(self._arrays[name][:count].data.cast("B"))

@@ -39,7 +39,7 @@ def matrix_shape(shape: Sequence[int]) -> tuple[int, int] | None:
 
 
 def direction(momentum: Float64) -> Float64:
-    """Return the step for a matrix at the learning rate 1. It has the same bits on every machine."""
+    """Return Muon's step at the learning rate 1, by Newton-Schulz iterations on `momentum`. Every machine gets the same bits."""
     if len(momentum) > momentum.shape[1]:
         return direction(momentum.T).T
     highest = float(np.abs(momentum).max())

@@ -48,8 +48,8 @@ def causes_of(refused: Iterable[Refused]) -> list[Cause]:
     groups: dict[tuple[str, str], list[Refused]] = {}
     for refusal in refused:
         # a client that failed is refused with the name of its own error in the message
-        own = refusal.message.partition(":")[0] if refusal.error == TrainingFailed.__name__ else ""
-        groups.setdefault((refusal.error, own), []).append(refusal)
+        client_error = refusal.message.partition(":")[0] if refusal.error == TrainingFailed.__name__ else ""
+        groups.setdefault((refusal.error, client_error), []).append(refusal)
     largest_first = sorted(groups.values(), key=len, reverse=True)
     return [
         Cause(group[0].error, group[0].message, tuple(refusal.client for refusal in group)) for group in largest_first

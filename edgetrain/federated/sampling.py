@@ -20,17 +20,17 @@ def select(clients: Sequence[ClientData], count: int, seed: int, round_number: i
     if count > len(clients):
         raise ValueError(f"{count} of {len(clients)} clients cannot be selected")
 
-    def draw(client: ClientData) -> tuple[bytes, str]:
+    def hash_client(client: ClientData) -> tuple[bytes, str]:
         return hashlib.sha256(f"{seed}/{round_number}/{client.client}".encode()).digest(), client.client
 
-    return tuple(sorted(heapq.nsmallest(count, clients, key=draw), key=lambda client: client.client))
+    return tuple(sorted(heapq.nsmallest(count, clients, key=hash_client), key=lambda client: client.client))
 
 
 def draw(clients: Sequence[ClientData], expected: int, seed: bytes) -> tuple[ClientData, ...]:
-    """Return clients that were drawn independently, each with the probability `expected` / clients, sorted by id.
+    """Return a Poisson sample, sorted by id: each client is drawn independently, with the probability `expected` / len(clients).
 
-    Their number is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`). Without the secret `seed`
-    nobody can find out who was drawn.
+    The sample's size is random, as the privacy accounting assumes (`edgetrain.federated.privacy.accounting`). Who was drawn cannot be found
+    out without the secret `seed`.
     """
     chosen = (
         client
@@ -62,7 +62,7 @@ def batch(clients: Sequence[ClientData], batches: int) -> tuple[ClientBatch, ...
         lightest = loads.index(min(loads))
         loads[lightest] += client.num_examples
         members[lightest].append(client.client)
-    return tuple(ClientBatch(index=index, clients=tuple(batch)) for index, batch in enumerate(members))
+    return tuple(ClientBatch(index=index, clients=tuple(names)) for index, names in enumerate(members))
 
 
 def tiles(updates: int, updates_per_tile: int) -> tuple[Tile, ...]:

@@ -22,7 +22,7 @@ from edgetrain.contracts import Cohort, RunRecord, Schedule
 
 
 def factor(schedule: Schedule | None, round_number: int, rounds: int) -> float:
-    """Return the factor of the rate in round `round_number` (1 to `rounds`); 1 without a schedule."""
+    """Return what the schedule multiplies a learning rate by in round `round_number` of `rounds`; 1 without a schedule."""
     if schedule is None:
         return 1.0
     return min(1.0, round_number / (schedule.warm_up or 1)) * _decay(schedule, round_number, rounds)
@@ -37,7 +37,7 @@ def _decay(schedule: Schedule, round_number: int, rounds: int) -> float:
 
 
 def scheduled(rate: float, schedule: Schedule | None, round_number: int, rounds: int) -> float | None:
-    """Return the rate of a round for its cohort, or None without a schedule."""
+    """Return the learning rate in round `round_number` of `rounds`, given the base `rate`, or None without a schedule."""
     return None if schedule is None else rate * factor(schedule, round_number, rounds)
 
 

@@ -17,7 +17,7 @@ LITTLE_ENDIAN: Final = np.dtype("<f4")
 
 
 def frozen_with(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
-    """Return the .tflite file of a task's model with `weights`, by name. Equal arguments give equal bytes.
+    """Insert `weights` into a template (a .tflite file with its weights cut out), and return the file. Equal arguments give equal bytes.
 
     Raises:
         ProgramInvalid: `spec` has no position for a weight, a weight's shape differs, or `template` is too short.
@@ -46,7 +46,7 @@ def frozen_with(template: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArr
 
 
 def refrozen(frozen: bytes, spec: TaskSpec, weights: Mapping[str, npt.NDArray[Any]]) -> bytes:
-    """Return a .tflite file that `frozen_with` has made, with other weights."""
+    """Return a copy of `frozen`, a .tflite file from `fill_template`, with other weights."""
     model = bytearray(frozen)
     for place in spec.frozen:
         body = np.ascontiguousarray(weights[place.name].transpose(place.axes), LITTLE_ENDIAN).tobytes()

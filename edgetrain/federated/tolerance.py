@@ -1,8 +1,8 @@
-"""The number of liars that a robust rule tolerates: of n updates with f false ones, Krum needs n >= 2 f + 3 and Bulyan n >= 4 f + 3."""
+"""How many Byzantine clients a robust rule tolerates: with f of them among n, Krum needs n >= 2 f + 3, and Bulyan n >= 4 f + 3."""
 
 from typing import Final
 
-#: Updates that a rule needs for each liar, and in addition.
+#: Updates that a rule needs for each Byzantine client, and the number that it needs on top of those.
 UPDATES_FOR_A_LIAR: Final = {"krum": 2, "multi_krum": 2, "bulyan": 4}
 UPDATES_BESIDE: Final = 3
 #: Rules that need the distances between all updates.
@@ -12,5 +12,5 @@ ROUNDING: Final = 1e-9
 
 
 def number_of(share: float, updates: int) -> int:
-    """Return a share of the updates as a number, rounded down."""
+    """Return how many updates the fraction `share` of `updates` is, rounded down."""
     return int(share * updates + ROUNDING)

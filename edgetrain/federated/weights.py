@@ -62,7 +62,7 @@ def _spec_of(name: str, shape: tuple[int, ...], dtype: np.dtype[Any]) -> TensorS
 
 
 def encode(tensors: Mapping[str, npt.NDArray[Any]], metadata: Mapping[str, str] | None = None) -> bytes:
-    """Return the file of `buffers` as bytes."""
+    """Return a safetensors file that holds `tensors` in their own order."""
     return b"".join(buffers(tensors, metadata))
 
 
@@ -74,7 +74,7 @@ def decode(body: bytes) -> dict[str, npt.NDArray[Any]]:
 
 
 def views(body: bytes) -> dict[str, npt.NDArray[Any]]:
-    """Return the tensors of `decode` as read-only arrays. They share the memory of `body`, unless their place in it is not aligned.
+    """Return a safetensors file's tensors as read-only arrays. They share the memory of `body`, unless they are misaligned in it.
 
     Raises:
         DataInvalid: it is not a safetensors file with the types that `encode` writes.
@@ -96,7 +96,7 @@ def views(body: bytes) -> dict[str, npt.NDArray[Any]]:
 def update_metadata(
     *, run_id: str, round_number: int, client: str, base_sha256: str, num_examples: int
 ) -> dict[str, str]:
-    """Return an update's metadata."""
+    """Return the safetensors metadata that tie an update to its run, round, client, global model and number of examples."""
     return {
         "run_id": run_id,
         "round": str(round_number),
@@ -111,7 +111,7 @@ def update_metadata(
 
 @dataclass(frozen=True, slots=True)
 class ParameterReader:
-    """A file's float32 parameters by their number in the model's order, whatever the order in the file."""
+    """Reads ranges of a file's float32 parameters, indexed in the model's order, whatever their order in the file."""
 
     source: ByteSource
     runs: tuple[tuple[int, int, int], ...]  # first parameter, end, byte offset: contiguous in model and file
@@ -140,5 +140,5 @@ class ParameterReader:
 
 
 def chunks(parameters: int, size: int = CHUNK) -> Iterator[tuple[int, int]]:
-    """Yield the ranges of consecutive chunks of at most this many parameters."""
+    """Yield (start, stop) of consecutive chunks of at most `size` that cover this many `parameters`."""
     return ((start, min(start + size, parameters)) for start in range(0, parameters, size))

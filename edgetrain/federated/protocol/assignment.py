@@ -14,9 +14,10 @@ HIDDEN_EXAMPLES: Final = 1
 
 @dataclass(frozen=True)
 class Assignment:
-    """One client's work in a round, which begins with the global model that has this SHA-256.
+    """One client's work in a round.
 
-    `hides_examples`: the service must not learn the client's number of examples.
+    `base_sha256` identifies the global model that the client starts from. With `hides_examples`, the service must not learn the client's
+    number of examples.
     """
 
     terms: RoundTerms
@@ -27,11 +28,11 @@ class Assignment:
     peers: PeerSeeds | None = None
 
     def reported(self, examples: int) -> int:
-        """Return the number of examples that the client reports."""
+        """Return the number of examples that the client reports: the true one, or `HIDDEN_EXAMPLES` if it must be hidden."""
         return HIDDEN_EXAMPLES if self.hides_examples else examples
 
     def metadata(self, num_examples: int) -> dict[str, str]:
-        """Return the update's metadata."""
+        """Return the safetensors metadata of the client's update, which was trained on this many examples."""
         return weights.update_metadata(
             run_id=self.terms.run_id,
             round_number=self.terms.round,
@@ -41,12 +42,15 @@ class Assignment:
         )
 
     def draws(self, purpose: str = "") -> np.random.Generator:
-        """Return the client's random numbers: without a `purpose`, those of its training. Ids have no slash, so purposes start with one."""
+        """Return the client's random number generator for this round: by default, the one for training.
+
+        A `purpose` selects an independent generator. It starts with a slash, which no client id contains.
+        """
         return draws_of(self.terms.seed, self.terms.round, self.client + purpose)
 
 
 def assignment_of(ticket: Ticket) -> Assignment:
-    """Return a ticket's work."""
+    """Return the assignment of the client that holds this ticket."""
     return Assignment(ticket, ticket.client, ticket.weights.sha256, hides_examples=ticket.privacy is not None)
 
 

@@ -21,7 +21,7 @@ FIRST_SETTINGS: Final = frozenset(
     | {"proximal_mu", "clip_norm"}
 )
 FIRST_CHOICES: Final = frozenset({"sgd", "adam", "float32"})
-#: The features of programs that were written before clients named theirs.
+#: The features that are assumed for clients that are too old to list theirs.
 EARLIER_FEATURES: Final = frozenset({"local_statistics", "masks", "privacy"})
 #: Seeds of masks are bound to the second version of their context.
 MASKS_2: Final = "masks_2"
@@ -36,7 +36,7 @@ FIRST_PARAMETERS: Final = frozenset(
     {"epochs", "batch_size", "learning_rate", "momentum", "weight_decay", "clip_norm", "proximal_mu"}
     | {"batches", "correct", "sample_weight", "seed"}
 )
-#: The trainer declares figures of its own. For its own settings a round requires `tunable`.
+#: The trainer declares custom training metrics. For custom settings, a round requires `tunable`.
 TRAIN_METRICS: Final = "train_metrics"
 #: The task has the metric `dice` or `iou`.
 DICE: Final = "dice"
@@ -62,14 +62,14 @@ FEATURES: Final = frozenset(
 
 
 def terms_for(terms: RoundTerms, features: Collection[str]) -> dict[str, Any]:
-    """Return the fields of the terms for a client with these features. One that knows only the first context of seeds gets that."""
+    """Return the fields of a round's terms for a client with these features. A client without `MASKS_2` gets masks of version 1."""
     if not isinstance(terms.masks, Masks) or MASKS_2 in features:
         return terms.terms()
     return {**terms.terms(), "masks": terms.masks.model_copy(update={"version": 1})}
 
 
 def program_features(spec: TaskSpec) -> tuple[str, ...]:
-    """Return the features that a client needs for a program, beyond those that a round's terms show."""
+    """Return the features that a client needs to run a task's training program, in addition to those that a round's terms require."""
     trainer = spec.trainer
     is_known = trainer is None or (
         trainer.model_dump().keys() <= FIRST_OF_TRAINERS and set(trainer.takes) <= FIRST_PARAMETERS
@@ -80,7 +80,7 @@ def program_features(spec: TaskSpec) -> tuple[str, ...]:
 
 
 def required_features(terms: RoundTerms) -> tuple[str, ...]:
-    """Return the features that a client needs for these terms, sorted. A later setting is left out of JSON while it has its default."""
+    """Return the features that a client needs for these terms, sorted. A newer setting counts only if it differs from its default."""
     used = {"local_statistics": terms.norm_statistics == "local", "masks": terms.masks, "privacy": terms.privacy}
     settings = terms.settings.model_dump().keys() - FIRST_SETTINGS
     choices = set[str]([terms.settings.optimizer, terms.update_format]) - FIRST_CHOICES
@@ -96,7 +96,7 @@ def required_features(terms: RoundTerms) -> tuple[str, ...]:
 def declining(required: Collection[str]) -> str | None:
     """Return why a client of this version declines work that requires these features, or None if it has all of them.
 
-    Whether code may run is for the client's owner to say.
+    Features that name a user's code are ignored here: the client's owner decides whether that code may run.
     """
     lacking = sorted(name for name in set(required) - FEATURES if not name.startswith(CODE))
     if not lacking:

@@ -39,7 +39,7 @@ class UpdateFormat(Protocol):
         ...
 
     def max_size(self, model_bytes: int) -> int:
-        """Return a size that no update's file exceeds, if that of the global model has `model_bytes`."""
+        """Return an upper bound on the size of an update's file, if the global model's file has `model_bytes`."""
         ...
 
     def check(self, update: Update, rules: UpdateRules) -> None:
@@ -56,31 +56,34 @@ class UpdateFormat(Protocol):
         add: AddScaled,
         /,
     ) -> TileSum:
-        """Write the exact sum of the valid updates, as `sum_updates` does."""
+        """Write the exact sum of the valid updates to `sink`, and return which were accepted and refused.
+
+        `ahead` is the number of chunks to read in advance. `add` is `add_scaled`, or a faster function that computes the same bits.
+        """
         ...
 
 
 class Plain:
-    """The global model's tensors as float32. A format whose numbers can be read as float32 is derived from this one."""
+    """The float32 format of updates, and the base class of other formats whose values can be read as float32."""
 
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:  # noqa: ARG002
-        """See `UpdateFormat`."""
+        """Return the update as a safetensors file that shares the memory of `delta`."""
         return Pieces(weights.buffers(delta, assignment.metadata(examples)))
 
     def max_size(self, model_bytes: int) -> int:
-        """See `UpdateFormat`."""
+        """Return an upper bound on an update's size: that of the global model's file, plus room for the header."""
         return model_bytes + limits.UPDATE_HEADER_BYTES
 
     def expected_size(self, spec: TaskSpec) -> int:
-        """Return the size of an update without its header, for plans."""
+        """Return the size of an update in bytes, without its header, for planning a run."""
         return spec.model_bytes
 
     def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
-        """Check an update's tensors, and return its numbers: for checks, sums and robust rules."""
+        """Check an update's tensors, and return a reader of its values."""
         return open_float32(update, header, rules)
 
     def check(self, update: Update, rules: UpdateRules) -> None:
-        """See `UpdateFormat`."""
+        """Read the whole update, and raise `UpdateRefused` if it breaks the rules."""
         check_update(update, rules)
 
     def sum(
@@ -93,7 +96,7 @@ class Plain:
         add: AddScaled,
         /,
     ) -> TileSum:
-        """See `UpdateFormat`."""
+        """Write the exact sum of the valid updates to `sink`, and return which were accepted and refused."""
         return sum_updates(updates, rules, weighting, sink, ahead=ahead, add=add)
 
 
@@ -101,40 +104,40 @@ class Int8(Plain):
     """One byte for each weight (`edgetrain.federated.protocol.int8`)."""
 
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
-        """See `UpdateFormat`."""
+        """Return the update as a safetensors file, with its weights rounded stochastically to int8."""
         tensors = quantised(delta, spec.weights, spec.statistics, assignment.draws(ROUNDING))
         return Pieces(weights.buffers(tensors, assignment.metadata(examples)))
 
     def expected_size(self, spec: TaskSpec) -> int:
-        """See `Plain`."""
+        """Return an update's size without its header: a byte per weight and a scale per tensor, and float32 for statistics."""
         return sum(4 * tensor.size if tensor.name in spec.statistics else 4 + tensor.size for tensor in spec.weights)
 
     def open_reader(self, update: Update, header: headers.Header, rules: UpdateRules) -> Reader:
-        """See `Plain`."""
+        """Check an update's tensors, and return a reader that converts its values to float32."""
         return Int8Reader(update, header, rules)
 
 
 @dataclass(frozen=True)
 class Masked:
-    """Integers of `size` bytes with a mask (`edgetrain.federated.masking`). Only their sum can be read."""
+    """The format for secure aggregation: masked integers of `size` bytes (`edgetrain.federated.masking`). Only their sum can be read."""
 
     masks: Masks | PeerMasks
     size: MaskedBytes
 
     def encode(self, delta: Delta, spec: TaskSpec, assignment: Assignment, examples: int) -> Pieces:
-        """See `UpdateFormat`."""
+        """Convert the update to integers, add the client's mask, and return the file."""
         # Imported late: functions without secure aggregation lack `cryptography`.
         from edgetrain.federated.masking.updates import mask_update
 
-        form, metadata = assignment.terms.number_format, assignment.metadata(examples)
-        return mask_update(delta, spec, form, self.masks, metadata, assignment.peers)
+        number_format, metadata = assignment.terms.number_format, assignment.metadata(examples)
+        return mask_update(delta, spec, number_format, self.masks, metadata, assignment.peers)
 
     def max_size(self, model_bytes: int) -> int:
-        """See `UpdateFormat`. A statistic's four bytes become two integers."""
+        """Return an upper bound on an update's size. At worst, each float32 is a statistic, and becomes two integers."""
         return model_bytes * self.size // 2 + limits.UPDATE_HEADER_BYTES
 
     def check(self, update: Update, rules: UpdateRules) -> None:
-        """See `UpdateFormat`."""
+        """Raise `UpdateRefused` if the update's header is invalid. Its values are masked, so they cannot be checked."""
         open_masked(update, rules, self.size, has_seed=isinstance(self.masks, Masks))
 
     def sum(
@@ -147,7 +150,7 @@ class Masked:
         _add: AddScaled,
         /,
     ) -> TileSum:
-        """See `UpdateFormat`."""
+        """Write the sum of the valid updates, still masked, to `sink`, and return which were accepted and refused."""
         return sum_masked(
             updates, rules, self.size, weighting, sink, ahead=ahead, has_seed=isinstance(self.masks, Masks)
         )
@@ -165,7 +168,7 @@ def update_format_of(terms: RoundTerms) -> UpdateFormat:
 
 
 def rules_of(terms: RoundTerms, spec: TaskSpec, base_sha256: str) -> UpdateRules:
-    """Return the rules for a round's updates, which began with the global model that has this SHA-256."""
+    """Return the rules that a round's updates are checked against. `base_sha256` identifies the round's global model."""
 
     def admit(header: headers.Header, update: Update) -> None:
         """Check that the update was made for this round, from this base, by this client, and from as many examples as its receipt says."""

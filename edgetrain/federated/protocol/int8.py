@@ -26,7 +26,7 @@ SMALLEST_SCALE: Final = 2.0**-100
 
 
 def scale_of(largest: float) -> float:
-    """Return the smallest power of two with which the integers reach a number of this magnitude."""
+    """Return the smallest power of two s, at least `SMALLEST_SCALE`, with 127 s >= `largest`."""
     if largest <= LARGEST * SMALLEST_SCALE:
         return SMALLEST_SCALE
     scale = 2.0 ** (frexp(largest)[1] - LARGEST.bit_length())
@@ -36,7 +36,7 @@ def scale_of(largest: float) -> float:
 def quantised(
     delta: Mapping[str, Float32], specs: Sequence[TensorSpec], statistics: Collection[str], rng: np.random.Generator
 ) -> dict[str, npt.NDArray[Any]]:
-    """Return the tensors of an update's file, those of float32 first. `delta` must be finite."""
+    """Round an update stochastically to int8. Return the scales, the `statistics` as float32, and the rest. `delta` must be finite."""
     scales, rounded = [], {}
     for spec in specs:
         if spec.name in statistics:
@@ -52,7 +52,7 @@ def quantised(
 
 
 class Int8Reader:
-    """Reads an update in this format as float32. A scale that is not finite, or too large, shows in the numbers."""
+    """Reads an int8 update as float32. An infinite or too large scale is not refused here, but by the checks of the resulting values."""
 
     def __init__(self, update: Update, header: Header, rules: UpdateRules) -> None:
         """Check the tensors, and read the scales.
@@ -89,6 +89,7 @@ class Int8Reader:
             self._read_together(ranges[low:high])
 
     def _read_together(self, ranges: Sequence[tuple[int, int, Float32, np.float32 | None]]) -> None:
+        """Read adjacent byte ranges in one request, and convert them. Each is (begin, end, destination, scale or None)."""
         offset = ranges[0][0]
         body = np.empty(ranges[-1][1] - offset, np.int8)
         self._source.read_into(offset, body.data.cast("B"))

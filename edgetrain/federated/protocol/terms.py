@@ -6,20 +6,20 @@ from edgetrain.federated.schedules import client_rate
 
 
 def terms_of(run: RunRecord, cohort: Cohort) -> RoundTerms:
-    """Return the terms of a round."""
-    given = run.input
+    """Return everything that a client must know about the cohort's round, with that round's learning rate and norm limit."""
+    run_input = run.input
     return RoundTerms(
         run_id=run.run_id,
         round=cohort.round,
         task=run.task,
         settings=run.client.model_copy(update={"learning_rate": client_rate(run, cohort), "schedule": None}),
         number_format=cohort.number_format,
-        max_examples=min(given.max_device_examples, given.max_examples),
-        max_update_norm=get_norm_limit(given, cohort),
-        norm_statistics=given.norm_statistics,
+        max_examples=min(run_input.max_device_examples, run_input.max_examples),
+        max_update_norm=get_norm_limit(run_input, cohort),
+        norm_statistics=run_input.norm_statistics,
         privacy=None if cohort.privacy is None else cohort.privacy.of_clients,
         masks=run.masks,
-        update_format=given.update_format,
-        seed=given.seed,
+        update_format=run_input.update_format,
+        seed=run_input.seed,
         trainer=run.trainer,
     )

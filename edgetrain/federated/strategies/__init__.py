@@ -71,10 +71,10 @@ def get_strategy(settings: StrategySettings, server_learning_rate: float | None 
         return own_strategy(code, {**(settings.settings or {}), RATE: rate})
     if settings.is_robust:
         return FedAvg(rate)
-    own = {field: getattr(settings, field) for field in STRATEGY_DEFAULTS[settings.name]}
+    arguments = {field: getattr(settings, field) for field in STRATEGY_DEFAULTS[settings.name]}
     if settings.name in CLIENT_SIDES:
-        return CheckedStrategy(CLIENT_SIDES[settings.name](**{**own, RATE: rate}), settings.name)
-    strategy: Strategy = STRATEGIES[settings.name](**{**own, RATE: rate})
+        return CheckedStrategy(CLIENT_SIDES[settings.name](**{**arguments, RATE: rate}), settings.name)
+    strategy: Strategy = STRATEGIES[settings.name](**{**arguments, RATE: rate})
     return strategy
 
 
@@ -84,6 +84,6 @@ def get_rule(settings: StrategySettings, code: bytes = b"", round_number: int = 
         return CheckedRule(
             own_strategy(code, {**(settings.settings or {}), RATE: settings.server_learning_rate}), round_number
         )
-    own = STRATEGY_DEFAULTS[settings.name].keys() - {RATE}
-    rule: Rule = RULES[settings.name](**{field: getattr(settings, field) for field in own})
+    fields = STRATEGY_DEFAULTS[settings.name].keys() - {RATE}
+    rule: Rule = RULES[settings.name](**{field: getattr(settings, field) for field in fields})
     return rule

@@ -46,14 +46,14 @@ class Adaptive(ABC):
         """Return `float32(g + eta m / (sqrt(v) + tau))`, computed in float64 and rounded once."""
         delta = sums.mean()
         v = self.second_moment(state["v"], delta * delta)
-        following = {"v": v}
+        next_state = {"v": v}
         m = delta
         if self.beta_1:
             m = self.beta_1 * state["m"] + (1 - self.beta_1) * delta
-            following = {"m": m, "v": v}
+            next_state = {"m": m, "v": v}
         scale = np.sqrt(v)
         scale += self.tau
         step = self.server_learning_rate * m
         step /= scale
         step += params
-        return step.astype(np.float32), following
+        return step.astype(np.float32), next_state

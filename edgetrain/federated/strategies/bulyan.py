@@ -33,14 +33,14 @@ class Bulyan(Krum):
         """Remove, 2 f times, the smallest or the largest value: whichever is further from the median."""
         values = np.sort(deltas, axis=0)
         drops = min(2 * number_of(self.liars, len(weights)), len(values) - 1)
-        whole = steps(values, fraction_bits)
-        twice_median = whole[(len(whole) - 1) // 2] + whole[len(whole) // 2]
+        integers = steps(values, fraction_bits)
+        twice_median = integers[(len(integers) - 1) // 2] + integers[len(integers) // 2]
         low, column = np.zeros(deltas.shape[1], np.int64), np.arange(deltas.shape[1])
         for dropped in range(drops):
-            high = low + (len(whole) - 1 - dropped)
-            low += whole[low, column] + whole[high, column] < twice_median
-        kept = len(whole) - drops
+            high = low + (len(integers) - 1 - dropped)
+            low += integers[low, column] + integers[high, column] < twice_median
+        kept = len(integers) - drops
         total = np.zeros(deltas.shape[1], np.int64)
         for place in range(kept):
-            total += whole[low + place, column]
+            total += integers[low + place, column]
         return Sums(total, kept, fraction_bits).mean()

@@ -1,4 +1,4 @@
-"""Complete a strategy's class to the interfaces of a round, and check what it returns. Errors name the line of its file."""
+"""Wrap a strategy's class: supply the methods that it lacks, and check what the others return. Errors name the line of its file."""
 
 import inspect
 from collections.abc import Callable, Mapping
@@ -20,7 +20,7 @@ Result = TypeVar("Result")
 
 @dataclass(frozen=True)
 class CheckedStrategy:
-    """An object with any of a strategy's methods. Those of the server that it lacks are FedAvg's."""
+    """Wraps an object with any of a strategy's methods, and checks their results. Missing server methods default to FedAvg's."""
 
     strategy: Any
     file: str
@@ -55,16 +55,22 @@ class CheckedStrategy:
         if not self.has("apply"):
             return FedAvg(getattr(self.strategy, RATE, 1.0)).apply(params, state, sums)
         result = called(self.file, self.strategy.apply, params, state, sums)
-        if not isinstance(result, tuple) or len(result) != len(("params", "state")):
+        if not isinstance(result, tuple) or len(result) != 2:
             raise StrategyInvalid(f"{self.file}: apply returns {type(result).__name__}: expected (params, state)")
-        following, memory = self._like(params, result[0], "apply", "parameters"), result[1]
-        self._check_state(memory, params)
-        if memory.keys() != state.keys():
-            raise StrategyInvalid(f"{self.file}: apply returns the state {sorted(memory)}: expected {sorted(state)}")
-        return following, memory
+        next_params, next_state = self._like(params, result[0], "apply", "parameters"), result[1]
+        self._check_state(next_state, params)
+        if next_state.keys() != state.keys():
+            raise StrategyInvalid(
+                f"{self.file}: apply returns the state {sorted(next_state)}: expected {sorted(state)}"
+            )
+        return next_params, next_state
 
     def apply_further(self, values: Float32, sums: Sums) -> Float32:
-        """Return the next values of an auxiliary tensor. Raises as `apply` does."""
+        """Return the next values of an auxiliary tensor. By default, they move by the mean of what the clients have sent.
+
+        Raises:
+            StrategyInvalid: the strategy's method fails, or returns another dtype or shape.
+        """
         if not self.has("apply_further"):
             return FedAvg(1.0).apply(values, {}, sums)[0]
         return self._like(
@@ -72,11 +78,12 @@ class CheckedStrategy:
         )
 
     def client_side(self) -> ClientSide:
-        """Return the client side."""
+        """Return the strategy's `client` and `own_model` methods, wrapped so that errors name the line of its file."""
         own_model = partial(called, self.file, self.strategy.own_model) if self.has("own_model") else None
         return ClientSide(partial(called, self.file, self.strategy.client), own_model, self.file)
 
     def _like(self, params: Float32, following: Any, method: str, what: str) -> Float32:
+        """Return `following`, the result of `method`, after checking that it is float32 with the shape of `params`."""
         if not isinstance(following, np.ndarray) or (following.dtype, following.shape) != (np.float32, params.shape):
             raise StrategyInvalid(
                 f"{self.file}: {method} returns {kind_of(following)} as the next {what}: expected {kind_of(params)}"
@@ -107,11 +114,11 @@ class CheckedRule(Rule):
         return self.own.rule == "weigh"
 
     def for_tensor(self, tensor: str) -> Rule:
-        """See `Rule`."""
+        """Return a copy of the rule that passes this tensor's name to the user's `combine`."""
         return replace(self, tensor=tensor)
 
     def weigh(self, distances: Float64) -> Float64:
-        """See `Rule`."""
+        """Return the user's weight for each update, after checking that none is negative and at least one is positive."""
         shares = self._numbers("weigh", len(distances), distances)
         if shares.min() < 0 or not shares.any():
             raise StrategyInvalid(
@@ -120,12 +127,13 @@ class CheckedRule(Rule):
         return shares
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-        """See `Rule`."""
+        """Return the user's combination of `deltas` [updates, numbers], or their weighted mean if the rule has no `combine`."""
         if not self.own.has("combine"):
             return super().combine(deltas, weights, fraction_bits)
         return self._numbers("combine", deltas.shape[1], deltas, weights, fraction_bits)
 
     def _numbers(self, name: str, count: int, *arguments: Any) -> Float64:
+        """Call the user's method `name`, and return its result after checking that it is `count` finite numbers."""
         method, file = getattr(self.own.strategy, name), self.own.file
         wanted = {key: getattr(self, key) for key in ("round", "tensor") if key in inspect.signature(method).parameters}
         result = called(file, partial(method, **wanted), *arguments)
@@ -137,7 +145,7 @@ class CheckedRule(Rule):
 
 
 def called(file: str, function: Callable[..., Result], *arguments: Any) -> Result:
-    """Call a user's function, and convert an error in it to a message with its line. Errors of the training itself are passed on."""
+    """Call a user's function, and convert its errors to `StrategyInvalid` with the line in `file`. Other Edgetrain errors pass through."""
     try:
         return function(*arguments)
     except StrategyInvalid as error:
@@ -150,7 +158,7 @@ def called(file: str, function: Callable[..., Result], *arguments: Any) -> Resul
 
 
 def kind_of(value: Any) -> str:
-    """Describe a value that should be an array."""
+    """Describe a value for an error message: the dtype and shape of an array or a number, otherwise the name of its type."""
     if isinstance(value, np.ndarray | np.generic | int | float):
         return f"{np.asarray(value).dtype} {list(np.shape(value))}"
     return type(value).__name__

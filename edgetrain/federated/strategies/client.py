@@ -19,7 +19,7 @@ ClientState = dict[str, npt.NDArray[Any]]
 
 @dataclass(frozen=True)
 class Trained:
-    """The result of one training from the weights `start`. `moments` are Adam's, if the training began with some."""
+    """The result of one local training from the weights `start`. `moments` are Adam's afterwards, if `train` was given moments."""
 
     start: Tensors
     weights: Tensors
@@ -74,11 +74,10 @@ class Train(Protocol):
 
 @dataclass
 class Work:
-    """One client's work in a round.
+    """One client's work in a round, as a strategy's `client` method gets it.
 
-    `weights` are the global ones, and `learned` the names of those with gradients. `received` has each group of auxiliary tensors: by the
-    names of the weights, or as one array. `state` is empty in the client's first round; what it has afterwards is kept if the update
-    counts.
+    `weights` is the global model, and `learned` names its trainable weights. `received` has each group of auxiliary tensors, either by the
+    names of the weights or as one array. `state` is empty in the client's first round. Changes to it are kept if the update counts.
     """
 
     round: int
@@ -90,7 +89,7 @@ class Work:
     received: Mapping[str, Any]
     state: ClientState
     train: Train
-    #: By the names that they have in an update.
+    #: The auxiliary tensors given to `send`, by their names in an update.
     sent: dict[str, Any] = field(default_factory=dict)
 
     def send(self, group: str, change: Mapping[str, npt.ArrayLike] | npt.ArrayLike) -> None:

@@ -19,18 +19,18 @@ from edgetrain.federated.strategies.local_layers import LocalLayers
 from edgetrain.federated.strategies.scaffold import Scaffold
 from edgetrain.federated.strategies.shared_moments import SharedMoments
 
-#: Strategies with both halves.
+#: Built-in strategies that have a client side as well as a server side.
 CLIENT_SIDES: Final[dict[str, type[Any]]] = {"scaffold": Scaffold, "fednova": FedNova, "ditto": Ditto}
 #: Attributes of a strategy's class that are fields of `ClientHalf`.
 DECLARED: Final = ("further", "trainings", "has_state")
 #: Groups of auxiliary tensors that Edgetrain uses itself.
 RESERVED: Final = (ADAM, "int8")
-#: Layers that a message lists.
+#: The largest number of layers that an error message lists.
 LISTED: Final = 40
 
 
 def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None) -> ClientHalf | None:
-    """Return the description of a strategy's client side, or None if it has none.
+    """Return the description of a strategy's client side, or None if it has none. `code` is the SHA-256 of a user's strategy file.
 
     Raises:
         StrategyInvalid: its class declares something invalid, or something that only a client side can use.
@@ -67,7 +67,7 @@ def describe_client_side(name: str, strategy: CheckedStrategy, code: str | None)
 
 
 def describe_local(layers: tuple[str, ...], spec: TaskSpec) -> ClientHalf:
-    """Return the client side that keeps these layers local. A layer is any part of a weight's path, and may have wildcards.
+    """Describe a client side that keeps these layers on the clients. A layer is any part of a weight's path, and may have wildcards.
 
     Raises:
         InvalidRunInput: a layer does not exist, or nothing is left to share.
@@ -104,9 +104,8 @@ def client_side_of(settings: ClientSettings, code: bytes = b"") -> ClientSide | 
         return CheckedStrategy(SharedMoments(), "shared_moments").client_side() if settings.shared_moments else None
     if client_side.name == CUSTOM_STRATEGY:
         return own_strategy(code, client_side.settings).client_side()
-    strategy = (
-        LocalLayers(client_side.local)
-        if client_side.name == "local_layers"
-        else CLIENT_SIDES[client_side.name](**client_side.settings)
-    )
+    if client_side.name == "local_layers":
+        strategy = LocalLayers(client_side.local)
+    else:
+        strategy = CLIENT_SIDES[client_side.name](**client_side.settings)
     return CheckedStrategy(strategy, client_side.name).client_side()

@@ -1,6 +1,6 @@
 """Users' own strategies: a Python file with one class. If it is a dataclass, its fields are the settings.
 
-Functions get only this file, so it may import only NumPy, Python's standard library, and the interfaces of strategies.
+Lambda functions get only this file, so it may import only NumPy, Python's standard library, and the interfaces of strategies.
 """
 
 import ast
@@ -25,18 +25,18 @@ MODULE: Final = "own_strategy"
 
 
 def own_strategy(code: bytes, settings: Mapping[str, float], file: str = "the strategy") -> CheckedStrategy:
-    """Create the strategy that `code` defines. Settings that are not given keep their defaults.
+    """Run the source `code`, and create the strategy that it defines. Omitted settings keep their defaults. `file` names it in errors.
 
     Raises:
         StrategyInvalid: the code fails, does not define exactly one strategy, or has other settings.
     """
-    kind = _class_in(code, file)
-    fields = _fields_of(kind)
+    cls = _class_in(code, file)
+    fields = _fields_of(cls)
     given = {name: value for name, value in settings.items() if name in fields or name != RATE}
     unknown = next((name for name in given if name not in fields), None)
     if unknown is not None:
         raise StrategyInvalid(f"{file} has no setting {unknown!r}: expected one of {', '.join(fields) or 'none'}")
-    return CheckedStrategy(called(file, lambda: kind(**given)), file)
+    return CheckedStrategy(called(file, lambda: cls(**given)), file)
 
 
 def settings_of(strategy: CheckedStrategy) -> dict[str, float]:
@@ -52,8 +52,8 @@ def settings_of(strategy: CheckedStrategy) -> dict[str, float]:
     return {name: float(value) for name, value in found.items()}
 
 
-def _fields_of(kind: type[Any]) -> list[str]:
-    return [field.name for field in dataclasses.fields(kind)] if dataclasses.is_dataclass(kind) else []
+def _fields_of(cls: type[Any]) -> list[str]:
+    return [field.name for field in dataclasses.fields(cls)] if dataclasses.is_dataclass(cls) else []
 
 
 def _class_in(code: bytes, file: str) -> type[Any]:
@@ -73,10 +73,10 @@ def _class_in(code: bytes, file: str) -> type[Any]:
     # Everybody who can write to ModelsBucket can already replace the clients' programs.
     called(file, lambda: exec(compile(tree, file, "exec"), vars(module)))  # noqa: S102
     classes = [value for value in vars(module).values() if isinstance(value, type) and value.__module__ == MODULE]
-    found = [kind for kind in classes if any(callable(getattr(kind, name, None)) for name in METHODS)]
+    found = [cls for cls in classes if any(callable(getattr(cls, name, None)) for name in METHODS)]
     # A dataclass with both methods of the server comes first, so that it may have helpers with these names.
     found = [
-        kind for kind in found if dataclasses.is_dataclass(kind) and hasattr(kind, "init") and hasattr(kind, "apply")
+        cls for cls in found if dataclasses.is_dataclass(cls) and hasattr(cls, "init") and hasattr(cls, "apply")
     ] or found
     if len(found) != 1:
         raise StrategyInvalid(

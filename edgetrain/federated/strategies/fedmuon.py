@@ -26,9 +26,9 @@ class FedMuon(FedAdam):
 
     def apply(self, params: npt.NDArray[np.float32], state: State, sums: Sums) -> tuple[npt.NDArray[np.float32], State]:
         """Return the next values of one tensor, computed in float64 and rounded once."""
-        by_adam, following = super().apply(params, state, sums)
+        adam_params, next_state = super().apply(params, state, sums)
         if (sides := matrix_shape(sums.shape)) is None:
-            return by_adam, following
-        ahead = (1 - self.beta_1) * sums.mean() + self.beta_1 * following.get("m", 0.0)
-        step = self.server_learning_rate * direction(ahead.reshape(sides)).ravel()
-        return (step + params).astype(np.float32), following
+            return adam_params, next_state
+        nesterov_momentum = (1 - self.beta_1) * sums.mean() + self.beta_1 * next_state.get("m", 0.0)
+        step = self.server_learning_rate * direction(nesterov_momentum.reshape(sides)).ravel()
+        return (step + params).astype(np.float32), next_state

@@ -6,7 +6,7 @@ With Krum's scores s (`krum.py`) and M the m updates with the smallest ones:
     D = 1 / m sum_(i in M) d_i
 
 m = n - f - 2, the most for which Damaskinos et al.: "AggregaThor: Byzantine Machine Learning via Robust Gradient Aggregation" (MLSys
-2019) prove that it withstands f liars.
+2019) prove that it withstands f Byzantine clients.
 """
 
 import numpy as np

@@ -17,7 +17,7 @@ Int64 = npt.NDArray[np.int64]
 
 
 class Rule:
-    """By default, the mean of the updates with the weights of `weigh`."""
+    """The base class of robust rules. By default, it takes the mean of the updates, weighted by `weigh`."""
 
     #: True if `weigh` needs the distances between the updates.
     compares_updates: ClassVar[bool] = False
@@ -31,22 +31,25 @@ class Rule:
         return np.ones(len(distances))
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-        """Return the replacement of the mean for these numbers of the model.
+        """Return the combined change for some of the model's parameters, which is used in place of the mean.
 
-        `weights` has all updates, `deltas` [updates, numbers] those with a weight above 0.
+        Args:
+            deltas: [updates, numbers], the updates whose weight is above 0.
+            weights: the weight of every update, including those that are 0.
+            fraction_bits: f of the round's fixed-point format.
         """
         return mean_of(deltas, weights[weights > 0], fraction_bits)
 
 
 def steps(deltas: Float32, fraction_bits: int) -> Int64:
-    """Return deltas as integers in steps of 2^-f."""
+    """Convert deltas to fixed point: the integers rint(d 2^f), where f is `fraction_bits`."""
     scaled = deltas.astype(np.float64)
     scaled *= 2.0**fraction_bits
     return np.rint(scaled, out=scaled).astype(np.int64)
 
 
 def mean_of(deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:
-    """Return `sum_k b_k q_k / (2^f sum_k b_k)`: an exact sum, rounded once."""
+    """Return the weighted mean of the rows of `deltas`, from their exact sum in fixed point, so that it is rounded once."""
     total = np.zeros(deltas.shape[1], np.int64)
     for row, weight in zip(deltas, weights.tolist(), strict=True):
         total += weight * steps(row, fraction_bits)

@@ -32,14 +32,14 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
         if shape != "weights"
     }
 
-    def two_rounds(piece: slice) -> npt.NDArray[Any]:
-        following, state = params[piece], strategy.init(params[piece])
+    def run_two_rounds(piece: slice) -> npt.NDArray[Any]:
+        values, state = params[piece], strategy.init(params[piece])
         for number in (1, 2):
             sums = Sums(total[piece], number + 1, FRACTION_BITS, tensor, number, 0.5, means.__getitem__)
-            following, state = strategy.apply(following, state, sums)
-        return following
+            values, state = strategy.apply(values, state, sums)
+        return values
 
-    _check_pieces(strategy, "apply", two_rounds)
+    _check_pieces(strategy, "apply", run_two_rounds)
     if strategy.has("combine"):
         deltas = np.sin(np.arange(UPDATES * SIZE, dtype=np.float32)).reshape(UPDATES, SIZE)
         rule, weights = CheckedRule(strategy, tensor=tensor), np.ones(UPDATES, np.int64)
@@ -47,6 +47,7 @@ def try_strategy(strategy: CheckedStrategy, client_side: ClientHalf | None = Non
 
 
 def _check_pieces(strategy: CheckedStrategy, method: str, compute: Callable[[slice], npt.NDArray[Any]]) -> None:
+    """Check that `compute` gives the same numbers for the whole test model as for its two pieces."""
     pieces: Sequence[npt.NDArray[Any]]
     whole, *pieces = map(compute, (slice(SIZE), slice(CUT), slice(CUT, SIZE)))
     if not np.array_equal(whole, np.concatenate(pieces), equal_nan=True):

@@ -14,10 +14,10 @@ from edgetrain.federated.tolerance import number_of
 
 @dataclass(frozen=True)
 class TrimmedMean(Rule):
-    """The mean without the share `trim` of the smallest values and without as many of the largest. It tolerates this share of liars."""
+    """The mean without the fraction `trim` of the values at each end. It tolerates that fraction of Byzantine clients."""
 
     trim: float
 
     def combine(self, deltas: Float32, weights: Int64, fraction_bits: int) -> Float64:  # noqa: ARG002 (all weigh the same)
-        """Remove both ends."""
+        """Return the mean of each column of `deltas`, without its smallest and largest values."""
         return mean_of_middle(deltas, number_of(self.trim, len(deltas)), fraction_bits)

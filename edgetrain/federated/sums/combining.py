@@ -1,7 +1,7 @@
 """Combine updates with a robust rule, for a range of the parameters, in bounded memory.
 
 Every range uses all updates, after each was read completely to find the invalid ones, so that all ranges count the same clients. If the
-rule compares updates, they are read once more. `Ranges` joins the ranges, and `next_model` continues with the result.
+rule compares updates, they are read once more. `ConcatenatedSource` joins the ranges' results for `make_next_model`.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -32,11 +32,14 @@ WEIGHT_BITS: Final = 20
 def combine_updates(
     updates: Sequence[Update], rules: UpdateRules, rule: Rule, parameters: range, sink: Sink, *, ahead: int = 0
 ) -> tuple[set[str], list[UpdateRefused]]:
-    """Write the rule's result for the valid updates and these parameters to `sink`: raw little-endian float64.
+    """Write a robust rule's result for the valid updates and a range of `parameters` to `sink`, as raw little-endian float64.
 
-    Statistics have the magnitude of the data. Every rule combines them by the median of all valid updates, and ignores
-    them in distances between updates. Returns the clients whose updates are valid, and the errors of the others. If no update is valid, the
-    result is all zeros, and the round misses its quorum.
+    Moving means and variances have the magnitude of the data. So every rule combines them by the median of all valid updates, and ignores
+    them in distances between updates. If no update is valid, the result is all zeros, and the round misses its quorum. `ahead` is the
+    number of chunks to read in advance while updates are checked.
+
+    Returns:
+        The clients whose updates are valid, and the errors of the others.
     """
     specs, number_format, statistics = rules.specs, rules.number_format, rules.statistics
     good, refused = open_good(updates, rules, ahead)
@@ -62,7 +65,7 @@ def combine_updates(
 
 
 class Ranges:
-    """Several sources as one, in order."""
+    """A `ByteSource` that consists of several sources, one after the other."""
 
     def __init__(self, parts: Sequence[ByteSource]) -> None:
         self._parts = parts
@@ -90,13 +93,13 @@ def _weights(
         return np.ones(len(readers), np.int64)
     fraction_bits = number_format.fraction_bits
 
-    def without_statistics() -> Iterator[Float32]:
+    def read_without_statistics() -> Iterator[Float32]:
         for start, deltas in _ranges(readers, range(sum(spec.size for spec in specs))):
             for part, _ in places(specs, statistics, start, start + deltas.shape[1]):
                 deltas[:, part] = 0
             yield deltas
 
-    shares = rule.weigh(squared_distances(without_statistics(), len(readers), fraction_bits))
+    shares = rule.weigh(squared_distances(read_without_statistics(), len(readers), fraction_bits))
     bits_of_sum = (
         (len(readers) - 1).bit_length() + fraction_bits + exponent(number_format.max_abs_delta, "max_abs_delta")
     )
@@ -106,7 +109,7 @@ def _weights(
 
 
 def _ranges(readers: Sequence[Reader], parameters: range) -> Iterator[tuple[int, Float32]]:
-    """Yield the beginning of each range and all updates in it, [updates, numbers], which are valid until the next range is requested."""
+    """Yield each range's first index, and all updates' values in it, [updates, numbers]. The array is reused for the next range."""
     size = max(1, min(MOST_NUMBERS, NUMBERS_AT_ONCE // len(readers), len(parameters)))
     held = np.empty((len(readers), size), np.float32)
     with ThreadPoolExecutor(READS_AT_ONCE, thread_name_prefix="reading") as pool:

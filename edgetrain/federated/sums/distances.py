@@ -34,7 +34,7 @@ def squared_distances(ranges: Iterable[Float32], updates: int, fraction_bits: in
 
 
 def inner_products(deltas: Float32, fraction_bits: int) -> npt.NDArray[Any]:
-    """Return sum q_i q_j, [updates, updates], as Python integers. `deltas`: [updates, at most `MOST_NUMBERS`]."""
+    """Return the exact inner products of updates in fixed point, as Python integers. `deltas`: [updates, at most `MOST_NUMBERS`]."""
     sums = np.zeros((2 * MOST_DIGITS - 1, len(deltas), len(deltas)), np.int64)
     for start, stop in chunks(deltas.shape[1], COLUMNS):
         digits = list(_digits(np.rint(deltas[:, start:stop].astype(np.float64) * 2.0**fraction_bits)))

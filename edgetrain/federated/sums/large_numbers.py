@@ -20,24 +20,27 @@ LARGEST_WHOLE: Final = 2.0**49
 
 
 def unit_of(number_format: NumberFormat) -> float:
-    """Return the unit: twice the bound of a weight, so that rests are within that bound, and an even number of steps of the sums."""
+    """Return the unit by which a moving mean or variance is split into a whole (a number of units) and a rest.
+
+    It is twice the bound of a weight, so that rests are within that bound, and it is an even number of fixed-point steps.
+    """
     return 2 * max(number_format.max_abs_delta, 2.0**-number_format.fraction_bits)
 
 
 def steps_of_unit(number_format: NumberFormat) -> int:
-    """Return the number of steps of the sums in a unit."""
+    """Return how many fixed-point steps of 2^-f make up the unit of `compute_split_unit`."""
     return int(unit_of(number_format) * 2.0**number_format.fraction_bits)
 
 
 def split(part: Float32, unit: float) -> Int64:
-    """Reduce `part` to the rests, and return the wholes. Both are exact, because the unit is a power of two."""
+    """Return `part` rounded to whole units, and leave the remainders in `part`. Both are exact, because `unit` is a power of two."""
     wholes: Float32 = np.rint(part / np.float32(unit))
     part -= wholes * np.float32(unit)
     return wholes.astype(np.int64)
 
 
 def joined(rests: Int64, wholes: Int64, number_format: NumberFormat) -> Int64 | npt.NDArray[np.float64]:
-    """Combine rests and wholes to the sums S. If there are wholes, the result is float64, rounded once."""
+    """Return the fixed-point sums `rests + wholes * steps per unit`: int64 if all wholes are zero, otherwise float64, rounded once."""
     if not wholes.any():
         return rests
     steps, pairs = steps_of_unit(number_format), zip(rests.tolist(), wholes.tolist(), strict=True)
@@ -47,7 +50,10 @@ def joined(rests: Int64, wholes: Int64, number_format: NumberFormat) -> Int64 | 
 def places(
     specs: Sequence[TensorSpec], wanted: Collection[str], start: int, stop: int
 ) -> Iterator[tuple[slice, slice]]:
-    """Yield the positions of the wanted tensors among the parameters from `start` to `stop`, and among the wanted parameters."""
+    """Yield two slices for each tensor in `wanted` that overlaps the model's parameters `start` to `stop`.
+
+    The first locates the overlap relative to `start`. The second locates it in the concatenation of all wanted tensors.
+    """
     before = 0
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True) if wanted else ():
         if spec.name not in wanted:
@@ -60,7 +66,7 @@ def places(
 
 
 def spans(specs: Sequence[TensorSpec], start: int, stop: int) -> Iterator[tuple[str, slice]]:
-    """Yield each tensor's name, and its position among the parameters from `start` to `stop`, if it has some of them."""
+    """Yield the name of each tensor that overlaps the model's parameters `start` to `stop`, and the overlap relative to `start`."""
     for spec, end in zip(specs, accumulate(spec.size for spec in specs), strict=True):
         low, high = max(end - spec.size, start), min(end, stop)
         if low < high:

@@ -16,7 +16,7 @@ MOST_FRACTION_BITS = 28
 
 
 def choose(cohort_size: int, max_abs_delta: float, max_examples: int) -> NumberFormat:
-    """Return the number format for a cohort.
+    """Return the most precise fixed-point format in which the sum of a cohort's updates cannot overflow.
 
     Raises:
         ValueError: `max_abs_delta` or `max_examples` is not a power of two, or together they leave no fraction bits.
@@ -35,7 +35,7 @@ def choose(cohort_size: int, max_abs_delta: float, max_examples: int) -> NumberF
 
 
 def exponent(value: float, name: str) -> int:
-    """Return the base-2 logarithm of a power of two.
+    """Return the base-2 logarithm of a power of two. `name` is what the error calls the value.
 
     Raises:
         ValueError: `value` is not a power of two.

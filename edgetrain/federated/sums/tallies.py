@@ -1,4 +1,4 @@
-"""The tallies of sites and devices in transit, and their sum with or without masks."""
+"""Encode and add tallies, with or without secure aggregation. A tally is a vector of counts or sums from one site or device."""
 
 import base64
 import binascii
@@ -23,13 +23,13 @@ BYTES: Final = 8
 def encoded(
     numbers: npt.NDArray[np.int64] | npt.NDArray[np.uint64], seed: str | None = None, context: str | None = None
 ) -> Tally:
-    """Return the message for these numbers."""
+    """Return a tally with `numbers` in base64. A masked one has the `seed` for the mask keeper, or the `context` of its peers' masks."""
     return Tally(numbers=base64.b64encode(numbers.astype("<u8").tobytes()).decode(), seed=seed, context=context)
 
 
 @dataclass(frozen=True)
 class Summed:
-    """The sum of the tallies of `clients`, or `why` there is none; and by client, why its tally is left out."""
+    """The `total` of the tallies of `clients`, or `why` there is none. `left_out` has the reason for each client whose tally is invalid."""
 
     total: Int64 | None
     clients: tuple[str, ...]
@@ -44,14 +44,21 @@ def sum_of(
     keeper: MaskKeeper | None,
     contradiction_in: Callable[[Int64], str | None] = lambda _: None,
 ) -> Summed:
-    """Add the valid tallies of this size, and remove their masks. `contradiction_in` judges those without masks, and the sum.
+    """Add the valid tallies, and remove their masks.
+
+    Args:
+        tallies: by client.
+        size: the number of integers that each tally must have.
+        terms: what the clients were asked for, including how to mask it.
+        keeper: the deployment's mask keeper, if it has one.
+        contradiction_in: returns why some numbers are impossible, or None. It is applied to each unmasked tally, and to the sum.
 
     Raises:
         MasksRefused: the keeper has already answered for other clients.
     """
-    found = {client: _decoded(tally, size, terms.masks, contradiction_in) for client, tally in tallies.items()}
-    left_out = {client: reason for client, reason in found.items() if isinstance(reason, str)}
-    numbers = {client: one for client, one in found.items() if not isinstance(one, str)}
+    decoded = {client: _decoded(tally, size, terms.masks, contradiction_in) for client, tally in tallies.items()}
+    left_out = {client: reason for client, reason in decoded.items() if isinstance(reason, str)}
+    numbers = {client: values for client, values in decoded.items() if not isinstance(values, str)}
     if not numbers:
         return Summed(None, (), left_out, "no tally is valid")
     total = np.zeros(size, np.uint64)
@@ -72,8 +79,8 @@ def sum_of(
         if masks is None:
             return Summed(None, tuple(numbers), left_out, too_few_masked(len(numbers), terms.masks.fewest))
         total -= masks
-    for one in numbers.values():
-        total += one
+    for values in numbers.values():
+        total += values
     if (wrong := contradiction_in(total.view(np.int64))) is not None:
         return Summed(None, tuple(numbers), left_out, f"the sum of the tallies is impossible: {wrong}")
     return Summed(total.view(np.int64), tuple(numbers), left_out)
@@ -87,12 +94,14 @@ def _uncancelled(tallies: Mapping[str, Tally], terms: SiteTerms) -> str | None:
 
 
 def _masks(keeper: MaskKeeper, terms: SiteTerms | Measuring, seeds: dict[str, str], size: int) -> Uint64 | None:
+    """Ask the mask keeper for the sum of the masks with these seeds. Return None if there are no masks, or too few seeds."""
     if terms.masks is None or len(seeds) < terms.masks.fewest:
         return None
     return np.frombuffer(keeper.masks(SumQuestion(**_asked(terms), seeds=seeds, first=0, count=size)), "<u8")
 
 
 def _asked(terms: SiteTerms | Measuring) -> Mapping[str, Any]:
+    """Return the fields that all questions to the mask keeper about these tallies have in common."""
     masks = {} if terms.masks is None else terms.masks.model_dump(include={"nonce", "fewest", "version"})
     return {"run_id": terms.run_id, "round": terms.round, "masked_bytes": BYTES, **masks}
 

@@ -1,4 +1,4 @@
-"""Numbers of any size as several whole numbers, whose sums over sites are exact in any order."""
+"""Wide fixed-point numbers, stored as several int64 digits, so that their sums over sites are exact in any order."""
 
 from collections.abc import Iterable
 from fractions import Fraction
@@ -18,7 +18,7 @@ LARGEST: Final = 2 ** (WIDTH * BITS - FRACTION)
 
 
 def digits_of(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
-    """Return WIDTH digits for each number.
+    """Convert numbers to wide fixed point: a flat array with `WIDTH` digits for each, the lowest first.
 
     Raises:
         OverflowError: one is LARGEST or more, with either sign.
@@ -36,10 +36,10 @@ def digits_of(numbers: Iterable[Fraction]) -> npt.NDArray[np.int64]:
 
 
 def numbers_in(digits: npt.NDArray[np.int64]) -> list[Fraction]:
-    """Return the numbers whose digits these are; for a sum of digits, the sums of the numbers."""
+    """Convert digits from `encode_digits` back to numbers. A sum of such arrays gives the sums of their numbers."""
     return [
-        Fraction(sum(digit << BITS * place for place, digit in enumerate(own)), 2**FRACTION)
-        for own in digits.reshape(-1, WIDTH).tolist()
+        Fraction(sum(digit << BITS * place for place, digit in enumerate(row)), 2**FRACTION)
+        for row in digits.reshape(-1, WIDTH).tolist()
     ]
 
 
@@ -49,11 +49,11 @@ def sum_of(values: npt.NDArray[np.float64]) -> Fraction:
 
 
 def products_of(one: npt.NDArray[np.float64], other: npt.NDArray[np.float64]) -> Fraction:
-    """Return the sum of the products of finite numbers, so precisely that a small variance around a large mean follows from it."""
+    """Return the dot product of two arrays of finite numbers, precisely enough to derive a small variance around a large mean."""
     means = _mean(one), _mean(other)
     return len(one) * means[0] * means[1] + Fraction(float((one - float(means[0])) @ (other - float(means[1]))))
 
 
 def _mean(values: npt.NDArray[np.float64]) -> Fraction:
-    """Return the mean; that of equal numbers is exact."""
+    """Return the mean, which is exact if all values are equal."""
     return Fraction(float(values[0] + (values - values[0]).mean()))
