@@ -1,4 +1,4 @@
-"""AggregateTile: compute the exact sum of one tile's updates, or a robust rule's part of the work, from only the sealed list."""
+"""AggregateTile: sum one tile of the round's sealed updates exactly, or apply a robust rule to the tile's range of parameters."""
 
 from collections.abc import Sequence
 
@@ -50,6 +50,7 @@ def aggregate_tile(stores: RoundStores, request: AggregateTileRequest) -> dict[s
 
 
 def _aggregate(stores: RoundStores, request: AggregateTileRequest) -> TileResult:
+    """Compute the tile's output, store it, and return the tile's record, which the caller writes."""
     run = read_run_record(stores.runs, request.run_id)
     cohort = read_record(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed = read_record(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
@@ -78,9 +79,19 @@ def make_tile(
     sink: Sink,
     code: bytes = b"",
 ) -> TileSum:
-    """Write a tile's part of the next model to `sink`. Repeating it writes the same bytes and refuses the same updates.
+    """Write a tile's partial sum, or its range of a robust rule's result, to `sink`, and return which of its updates were accepted.
 
-    `code` is the source of a user's own rule.
+    Repeating it writes the same bytes and refuses the same updates.
+
+    Args:
+        store: the bucket with the updates.
+        run: the run's record.
+        cohort: the round's clients, global model and number format.
+        sealed: the round's final list of updates.
+        tile: the range of that list for which this call is responsible.
+        spec: the tensors that an update must have.
+        sink: receives the output.
+        code: the source of a user's own robust rule, if the run has one.
     """
     # Imported late: only sums need the engine in C, and not the start of every function.
     from edgetrain.runtime.native.sums import fastest_sums
@@ -96,10 +107,10 @@ def make_tile(
 def _combine_tile(
     store: ObjectStore, rule: Rule, rules: UpdateRules, sealed: SealedRound, tile: Tile, sink: Sink
 ) -> TileSum:
-    """Combine all updates for the tile's share of the parameters, and return which of the tile's own updates count."""
+    """Apply the rule to all updates, on the tile's range of the parameters. Return which of the tile's own updates were accepted."""
     updates, parameters = _updates(store, sealed.accepted), sum(spec.size for spec in rules.specs)
-    first, last = (place * parameters // len(updates) for place in (tile.start, tile.stop))
-    good, refused = combine_updates(updates, rules, rule, range(first, last), sink, ahead=store.ahead)
+    start, stop = (index * parameters // len(updates) for index in (tile.start, tile.stop))
+    good, refused = combine_updates(updates, rules, rule, range(start, stop), sink, ahead=store.ahead)
     own = {update.client: update for update in updates[tile.start : tile.stop]}
     accepted = tuple(client for client in own if client in good)
     return TileSum(
@@ -118,7 +129,7 @@ def _tile_of(sealed: SealedRound, index: int) -> Tile:
 
 
 def _updates(store: ObjectStore, receipts: Sequence[Receipt]) -> list[Update]:
-    """Open the updates. If they are small, and reading waits, one request for each serves its header, its check and its sum."""
+    """Open the receipts' updates. If they are small and the store is remote, each is fetched with one request and kept in memory."""
     cached = store.ahead > 0 and sum(receipt.size for receipt in receipts) <= limits.CACHED_UPDATES_BYTES
     updates = []
     for receipt in receipts:

@@ -1,4 +1,4 @@
-"""Choose the round that a run with `keep` `best` publishes (docs/adr/0053)."""
+"""Choose the round whose model is published when a run's input has `keep: best` (docs/adr/0053)."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -10,21 +10,21 @@ from edgetrain.contracts.records import BestRound
 from edgetrain.judging.comparison import is_worse
 from edgetrain.stores.base import ObjectStore, read_record
 
-#: For data without validation examples: the rows of the test set that choose the round, and those whose metrics are reported.
+#: Without a validation set, the test set is split: odd rows choose the best round, and even rows give the reported metrics.
 CHOOSING: Final = slice(1, None, 2)
 REPORTING: Final = slice(0, None, 2)
 
 
 def choose_best(runs: ObjectStore, run: RunRecord, number: int, validation: Mapping[str, float]) -> BestRound:
-    """Return the best round until this one, which has these metrics on the validation examples. Of equal rounds, the later wins."""
+    """Return the best round up to round `number`, whose validation metrics are `validation`. In a tie, the later round wins."""
     metric = main_metric(validation)
-    own = BestRound(round=number, metric=metric, value=validation[metric])
+    current = BestRound(round=number, metric=metric, value=validation[metric])
     if number == 1:
-        return own
+        return current
     earlier = read_record(runs, keys.evaluated_round(run.run_id, number - 1), EvaluatedRound).best
     if earlier is None or earlier.metric not in validation:
-        return own
-    return earlier if is_worse(earlier.metric, validation[earlier.metric], earlier.value) else own
+        return current
+    return earlier if is_worse(earlier.metric, validation[earlier.metric], earlier.value) else current
 
 
 def read_kept_round(runs: ObjectStore, run: RunRecord, last: int) -> EvaluatedRound:

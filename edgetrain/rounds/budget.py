@@ -1,4 +1,4 @@
-"""The cost of a run with a budget, while the run is in progress."""
+"""Track the cost of a run that has a budget, and decide whether it can afford another round."""
 
 from edgetrain import keys
 from edgetrain.contracts import ClosedRound, EvaluatedRound, RoundCost, RunRecord, SealedRound
@@ -33,14 +33,14 @@ def cost_of_round(stores: RoundStores, run: RunRecord, closed: ClosedRound, eval
         architecture=sealed.architecture,
         memory=FunctionMemory(sealed.client_mb, sealed.server_mb),
     )
-    before = 0.0
+    spent_before = 0.0
     if closed.round > 1:
         last = read_record(stores.runs, keys.evaluated_round(run.run_id, closed.round - 1), EvaluatedRound)
-        before = 0.0 if last.cost is None else last.cost.run_dollars
+        spent_before = 0.0 if last.cost is None else last.cost.run_dollars
     dollars = dollars_of_round(work, run.input, read_exchanged(stores, run).model_bytes)
     return RoundCost(
         round_dollars=dollars,
-        run_dollars=before + dollars,
+        run_dollars=spent_before + dollars,
         architecture=sealed.architecture,
         client_mb=sealed.client_mb,
         server_mb=sealed.server_mb,
@@ -58,6 +58,6 @@ def can_afford_round(stores: RoundStores, run: RunRecord, rounds_done: int) -> b
     if last is None:
         return True
     memory, price = stores.memory or FunctionMemory(), prices.LAMBDA_GB_SECOND_ON
-    larger = max(1.0, memory.client_mb / last.client_mb, memory.server_mb / last.server_mb)
-    factor = larger * price[stores.architecture].dollars / price[last.architecture].dollars
+    memory_factor = max(1.0, memory.client_mb / last.client_mb, memory.server_mb / last.server_mb)
+    factor = memory_factor * price[stores.architecture].dollars / price[last.architecture].dollars
     return last.leaves_room_in(run.input.budget_dollars, max(1.0, factor))

@@ -51,8 +51,8 @@ def close_round(
 ) -> dict[str, int]:
     """Write the next global model, the strategy's state and the round's record, once.
 
-    Returns how many updates and examples the model is made from, and how many updates were refused. `seeds` is the store of the secret of
-    a private run, if that is not among the run's records.
+    Returns how many updates and examples the model is made from, and how many updates were refused. `seeds` opens the store with a
+    private run's noise secret; by default the secret is read from `stores.runs`.
 
     Raises:
         QuorumNotReached: fewer than `min_clients` updates remain after the tiles' refusals.
@@ -73,12 +73,15 @@ def close_round(
 
 
 def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, clock: Clock) -> ClosedRound:
+    """Check the quorum, write the next global model and the strategy's state, and return the round's record."""
     run, run_sha256 = read_digested(stores.runs, keys.run_record(request.run_id), RunRecord)
     cohort, cohort_sha256 = read_digested(stores.runs, keys.cohort(run.run_id, request.round), Cohort)
     sealed, sealed_sha256 = read_digested(stores.runs, keys.sealed_round(run.run_id, request.round), SealedRound)
-    last, previous = None, run_sha256
+    last, previous_sha256 = None, run_sha256
     if request.round > 1:
-        last, previous = read_digested(stores.runs, keys.closed_round(run.run_id, request.round - 1), ClosedRound)
+        last, previous_sha256 = read_digested(
+            stores.runs, keys.closed_round(run.run_id, request.round - 1), ClosedRound
+        )
     results = [
         read_record(stores.runs, keys.tile_result(run.run_id, request.round, tile.index), TileResult)
         for tile in sealed.tiles
@@ -89,22 +92,22 @@ def _close(stores: RoundStores, seeds: Seeds | None, request: RoundRequest, cloc
     spec = read_exchanged(stores, run)
     masks = fetch_masks(stores, run, cohort, sealed, accepted, spec)
     secret = secret_of(stores.runs, seeds, cohort)
-    following, state = _next_model(stores, run, cohort, spec, results, masks, last, secret)
+    next_model, state = _next_model(stores, run, cohort, spec, results, masks, last, secret)
     if run.client.has_state:
-        now = {
+        this_round = {
             one.client: CountedUpdate(round=cohort.round, sha256=one.sha256)
             for one in accepted
             if KINDS[one.kind].are_known_to_run
         }
-        clients = last_updates(stores.runs, run, cohort.round - 1) | now
+        clients = last_updates(stores.runs, run, cohort.round - 1) | this_round
         write_record(stores.runs, keys.counted_updates(run.run_id, cohort.round), CountedUpdates(clients=clients))
     return ClosedRound(
         **made_from(cohort, accepted, refused),
-        next=following,
+        next=next_model,
         closed_at=clock(),
         state=state,
         privacy=privacy_spent(run, cohort, results, secret),
-        previous_sha256=previous,
+        previous_sha256=previous_sha256,
         cohort_sha256=cohort_sha256,
         sealed_sha256=sealed_sha256,
         masks=masks,
@@ -122,7 +125,7 @@ class Summed(Protocol):
 
 
 def counted(sealed: SealedRound, tiles: Iterable[Summed]) -> tuple[list[Receipt], tuple[Refusal, ...]]:
-    """Return the receipts of all updates that were added, and everything that was refused, when the round was sealed or later."""
+    """Return the receipts of the updates that the tiles accepted, and all refusals, both from sealing and from the tiles."""
     results = tuple(tiles)
     summed = {client for result in results for client in result.accepted}
     accepted = [receipt for receipt in sealed.accepted if receipt.client in summed]
@@ -165,13 +168,13 @@ def _next_model(
     names, weight = state_names(strategy), weight_of(cohort, sum(result.weight for result in results))
     with ExitStack() as stack:
 
-        def writer(key: str) -> ObjectWriter:
-            made = stores.runs.writer(key)
-            stack.callback(made.abort)
-            return made
+        def open_writer(key: str) -> ObjectWriter:
+            writer = stores.runs.writer(key)
+            stack.callback(writer.abort)
+            return writer
 
-        model = writer(keys.global_model(run.run_id, cohort.round))
-        arrays = {name: writer(keys.strategy_state(run.run_id, cohort.round, name)) for name in names}
+        model = open_writer(keys.global_model(run.run_id, cohort.round))
+        arrays = {name: open_writer(keys.strategy_state(run.run_id, cohort.round, name)) for name in names}
         make_next_model(
             [
                 *without_masks(stores.runs, partials, masks, cohort.number_format),
@@ -191,16 +194,19 @@ def _next_model(
             share=share_of(run, weight),
         )
         stored = {name: array.finish().stored for name, array in arrays.items()}
-        following = model.finish().stored
+        stored_model = model.finish().stored
     pointers = tuple(
         StatePointer(name=name, key=stored_object.key, sha256=stored_object.sha256)
         for name, stored_object in stored.items()
     )
-    return ModelPointer(key=following.key, sha256=following.sha256), pointers
+    return ModelPointer(key=stored_model.key, sha256=stored_model.sha256), pointers
 
 
 def share_of(run: RunRecord, weight: int) -> float | None:
-    """Return the share of all clients that has this weight, or None if it is unknown, as for devices whose number the input lacks."""
+    """Return `weight`, the total weight of a round's updates, as a fraction of the weight of all clients.
+
+    Returns None if the latter is unknown, as for devices when the strategy has no `population`.
+    """
     strategy = run.input.strategy
     population = strategy.population if strategy.weighting == "uniform" else None
     total = population or awaited_in(run).total_weight(weight)
@@ -226,7 +232,7 @@ def mean_loss(receipts: Sequence[Receipt]) -> float | None:
 
 
 def mean_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] | None:
-    """Return the same mean of each of a trainer's own figures, over the clients that have sent it; None if none has any."""
+    """Return the example-weighted mean of each training metric over the clients that sent it, or None if no client sent any."""
     sent = defaultdict[str, list[tuple[int, float]]](list)
     for receipt in receipts:
         for name, value in (receipt.train_metrics or {}).items():
@@ -235,12 +241,13 @@ def mean_train_metrics(receipts: Sequence[Receipt]) -> dict[str, float | None] |
 
 
 def _weighted_mean(values: Sequence[tuple[int, float]]) -> float | None:
+    """Return the weighted mean of pairs of weight and value, or None if there are no pairs."""
     total = sum(count for count, _ in values)
     return math.fsum(count * value for count, value in values) / total if values else None
 
 
 def entry_of(receipt: Receipt) -> UpdateEntry:
-    """Return the entry in the round's record for an update that was added."""
+    """Return the entry that lists an accepted update in the round's record."""
     return UpdateEntry(
         client=receipt.client,
         key=receipt.key,
@@ -257,23 +264,28 @@ def _settle_devices(stores: RoundStores, run_id: str, closed: ClosedRound) -> No
     outcomes |= {refusal.client: refusal for refusal in closed.refused if is_remote(refusal.kind)}
     if not outcomes:
         return
-    run, settled = read_run_record(stores.runs, run_id), f"{run_id}/{closed.round}"
+    run, round_id = read_run_record(stores.runs, run_id), f"{run_id}/{closed.round}"
     with_state = closed.updates if run.client.has_state else ()
     updates = {entry.client: {run_id: CountedUpdate(round=closed.round, sha256=entry.sha256)} for entry in with_state}
     at = datetime.fromtimestamp(closed.closed_at, UTC).isoformat(timespec="seconds")
 
-    def settle(client: str) -> None:
+    def record_outcome(client: str) -> None:
         if (known := stores.tickets.checked_in(run.task, client)) is not None:
-            after = partial(_after, settled, outcomes[client], at, updates.get(client, {}))
-            stores.tickets.check_in(run.task, client, lambda row: after(row or known))  # it may just have expired
+            apply_outcome = partial(_after, round_id, outcomes[client], at, updates.get(client, {}))
+            # The row may have expired since it was read.
+            stores.tickets.check_in(run.task, client, lambda row: apply_outcome(row or known))
 
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        list(pool.map(settle, outcomes))
+        list(pool.map(record_outcome, outcomes))
 
 
-def _after(settled: str, refusal: Refusal | None, at: str, update: dict[str, CountedUpdate], row: CheckIn) -> CheckIn:
-    """Return a client's row after the round `settled`, in which its update was refused or counted. `update` is set for a run with state."""
-    if row.settled == settled:
+def _after(round_id: str, refusal: Refusal | None, at: str, update: dict[str, CountedUpdate], row: CheckIn) -> CheckIn:
+    """Return a remote client's registry row with the outcome of a round applied, unless the row already has it.
+
+    `round_id` is "run_id/round", and `refusal` is None if the update was accepted. `at` becomes the time of suspension after too many
+    refusals in a row. `update` has the accepted update by run id, if the run's clients keep state.
+    """
+    if row.settled == round_id:
         return row
     if refusal is None:
         earlier = [(run_id, last) for run_id, last in row.last_updates.items() if run_id not in update]
@@ -283,10 +295,10 @@ def _after(settled: str, refusal: Refusal | None, at: str, update: dict[str, Cou
         ]
         kept = dict([*earlier, *newest][-limits.RUNS_WITH_STATE :])
         return row.model_copy(
-            update={"settled": settled, "counted": row.counted + 1, "refused": 0, "last_updates": kept}
+            update={"settled": round_id, "counted": row.counted + 1, "refused": 0, "last_updates": kept}
         )
     refused = row.refused + 1
-    changed = {"settled": settled, "refused": refused, "reason": f"{refusal.error}: {refusal.message}"}
+    changed = {"settled": round_id, "refused": refused, "reason": f"{refusal.error}: {refusal.message}"}
     if refused >= limits.REFUSED_IN_ROW and row.set_aside_at is None:
         changed["set_aside_at"] = at
     return row.model_copy(update=changed)

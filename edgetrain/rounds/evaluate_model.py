@@ -68,9 +68,9 @@ from edgetrain.stores.strategy_code import read_client_code
 Model = dict[str, npt.NDArray[np.float32]]
 #: `x`, and the arrays of `y` by name.
 Examples = tuple[Inputs, dict[str, npt.NDArray[Any]]]
-#: Calls `tally_of_client` for the model of a round and these test sets, in other processes.
+#: Calls `compute_client_tally` for the model of a round and these test sets, in other processes.
 Measure = Callable[[RunRecord, int, ModelPointer, Sequence[ClientData]], Iterable[Tally]]
-#: Takes the place of the round's number in the draw of the sample. Cohorts use rounds from 1 on, so this draw is independent.
+#: The round number that seeds the sample of evaluation clients. Cohorts use rounds from 1 on, so this sample is independent of them.
 SAMPLE_ROUND = 0
 
 
@@ -83,9 +83,9 @@ def evaluate_model(
     clock: Clock = time.time,
     measure: Measure | None = None,
 ) -> RunPosition:
-    """Write the round's metrics, once. The reply has the next round, and whether a new execution runs it.
+    """Write the round's metrics, once. Returns the run's position: its next round, and whether a fresh execution takes over.
 
-    A client's data are read in the client's own session. A simulation may give `measure`, for clients that read their own data.
+    A client's data are read in the client's own session. A simulation may pass `measure` to evaluate clients in other processes.
 
     Raises:
         ModelDiverged: a metric is NaN or infinite.
@@ -108,12 +108,12 @@ def evaluate_model(
     position_after = position(stores, run, row.model_copy(update={"rounds_done": request.round}))
     if not position_after.more_rounds and (request.is_last or position_after.last_evaluation is None):
         _finish(stores, sessions, programs, run, evaluated.best.round if evaluated.best else request.round, measure)
-    due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
-    return position_after.model_copy(update={"hand_over": due})
+    is_hand_over_due = position_after.more_rounds and hand_over.hands_over_after(run.input, request.round)
+    return position_after.model_copy(update={"hand_over": is_hand_over_due})
 
 
 def _result(stores: RoundStores, run: RunRecord, request: RoundRequest, evaluated: EvaluatedRound) -> RowResult | None:
-    """Return the result of the newest round that has all its metrics. Sites and devices report those of a round in the next one."""
+    """Return the result of the newest round that has all its metrics. Sites and devices report a round's metrics one round later."""
     finished: FinishedRound | None = FinishedRound.of(evaluated)
     if run.is_reported:
         number = request.round if request.is_last else request.round - 1
@@ -123,7 +123,7 @@ def _result(stores: RoundStores, run: RunRecord, request: RoundRequest, evaluate
 
 
 def _after_round(row: RunRow, number: int, result: RowResult | None) -> RunRow:
-    """Return a run's row after a round. A late repetition of an earlier round does not change it."""
+    """Return the run's row with round `number` done and its `result` set. A late retry of an earlier round does not change the row."""
     results = (one for one in (row.result, result) if one is not None)
     newest = max(results, key=lambda one: one.round, default=None)
     return row.model_copy(update={"rounds_done": max(row.rounds_done, number), "result": newest})
@@ -137,7 +137,7 @@ def _finish(
     number: int,
     measure: Measure | None,
 ) -> None:
-    """Record how good the model of the round that the run publishes is, once."""
+    """Write the quality report for the model of round `number`, which the run publishes, once and only if privacy allows it."""
     key = keys.round_quality(run.run_id, number)
     if stores.runs.find(key) is not None:
         return
@@ -182,13 +182,13 @@ def _sum_tallies(
     closed: ClosedRound,
     measure: Measure | None,
 ) -> Tally:
-    """Return the sum of the tallies of a round's model on all clients' own test sets."""
+    """Evaluate a round's model on every client's own test set, and return the sum of the tallies (the counts behind the metrics)."""
     tests = index.client_tests
-    own = (
+    local_tallies = (
         tally_of_client(sessions.stores_of(run.run_id, one.client), programs, run, closed.round, closed.next, one)
         for one in tests
     )
-    return np.asarray(np.sum([*(measure(run, closed.round, closed.next, tests) if measure else own)], axis=0))
+    return np.asarray(np.sum([*(measure(run, closed.round, closed.next, tests) if measure else local_tallies)], axis=0))
 
 
 def _evaluate(
@@ -200,6 +200,7 @@ def _evaluate(
     clock: Clock,
     measure: Measure | None,
 ) -> EvaluatedRound:
+    """Measure the model of round `number`, and return the record with its metrics, its cost and the best round so far."""
     closed = read_record(stores.runs, keys.closed_round(run.run_id, number), ClosedRound)
     if run.trainer is not None and not stores.is_simulated:  # only clients run its code
         now = clock()
@@ -256,10 +257,11 @@ def _evaluate(
 def tally_of_client(
     stores: RoundStores, programs: Programs, run: RunRecord, number: int, model: ModelPointer, test: ClientData
 ) -> Tally:
-    """Return a global model's tally on a client's test set.
+    """Evaluate the global model of round `number` on one client's test set, and return the tally (the counts behind the metrics).
 
     Raises:
-        TaskInvalid, ModelDiverged: see `tally_of`. The message names the client.
+        TaskInvalid: the task's code fails to evaluate the model. The message names the client.
+        ModelDiverged: the loss or an output is not finite, or too large. The message names the client.
     """
     program = programs.get(stores, run.task, run.program_id)
     x, y = _examples(stores.data, program, test.key, test.sha256)
@@ -278,18 +280,19 @@ def _with_noise(
     number: int,
     privacy: ModelPrivacy | None,
 ) -> dict[str, float]:
-    """Return the mean of the task's first metric over the clients' own test sets, with noise, if the round was charged for it.
+    """Return the task's first metric, averaged over sampled clients' own test sets, with noise for differential privacy.
 
-    A client without a test set, or on whose examples the metric is undefined or the model diverges, has no part in the mean.
+    The result is empty unless the round was charged for this measurement. A client is left out of the mean if it has no test set, or if the
+    metric is undefined or the model diverges on its examples.
     """
     noise = privacy.share.metric_noise if privacy is not None and privacy.is_measured else None
     if noise is None or run.input.privacy is None:
         return {}
-    name, most = program.spec.metrics[0], run.input.privacy.max_error or 1.0
+    name, max_value = program.spec.metrics[0], run.input.privacy.max_error or 1.0
     tests = {member.client: member for member in index.client_tests}
     count = count_measured_clients(run.origins, len(index.clients))
 
-    def measured(client: str) -> float:
+    def measure_client(client: str) -> float:
         if client not in tests:
             return math.nan
         data = sessions.stores_of(run.run_id, client).data
@@ -299,8 +302,10 @@ def _with_noise(
         except ModelDiverged:
             return math.nan
 
-    values = [measured(member.client) for member in sampling.select(index.clients, count, run.input.seed, SAMPLE_ROUND)]
-    return {name: most * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / most, noise)[0, 0])}
+    values = [
+        measure_client(member.client) for member in sampling.select(index.clients, count, run.input.seed, SAMPLE_ROUND)
+    ]
+    return {name: max_value * float(compute_noisy_means(np.reshape(values, (-1, 1, 1)) / max_value, noise)[0, 0])}
 
 
 def _on_clients(
@@ -314,31 +319,31 @@ def _on_clients(
 ) -> tuple[ClientEvaluation, ...]:
     """Measure the model on the test data of `evaluation_clients` clients, the same ones in every round, so that rounds are comparable.
 
-    A personalised run also measures each client's own model, and has such clients by default, unless it is private.
+    A personalised run also measures each client's own model, and samples some clients by default, unless it is private.
     """
     is_personal, count = run.client.is_personal and not run.input.sites, run.input.evaluation_clients
     if is_personal and not count and run.input.privacy is None:
         count = min(len(index.client_tests), limits.PERSONAL_EVALUATIONS)
     sample = sampling.select(index.client_tests, count, run.input.seed, SAMPLE_ROUND)
     client_side = client_side_of(run.client, read_client_code(stores.models, run)) if is_personal and sample else None
-    counted = {} if client_side is None else last_updates(stores.runs, run, number)
+    latest_updates = {} if client_side is None else last_updates(stores.runs, run, number)
 
-    def measured(member: ClientData) -> ClientEvaluation | None:
+    def evaluate_client(member: ClientData) -> ClientEvaluation | None:
         data = sessions.stores_of(run.run_id, member.client).data
         x, y = _examples(data, program, member.key, member.sha256)
         examples = after_round(x, number), y
         adapted, personal = _adapted(run, program, model, examples), None
         if client_side is not None:
-            state = ClientStates(data, member.client, run.run_id).read(counted.get(member.client))
+            state = ClientStates(data, member.client, run.run_id).read(latest_updates.get(member.client))
             personal = metrics_on(
                 program, own_weights(client_side, program.spec, adapted, state), *examples, only_defined=True
             )
         metrics, tested = counted_metrics(program, adapted, *examples)
-        if not tested:  # as its trainer has counted
+        if not tested:  # the task's trainer found no test examples
             return None
         return ClientEvaluation(client=member.client, examples=tested, metrics=metrics, personal=personal)
 
-    return tuple(filter(None, map(measured, sample)))
+    return tuple(filter(None, map(evaluate_client, sample)))
 
 
 def _may_be_last(run: RunRecord, number: int) -> bool:
@@ -349,7 +354,7 @@ def _may_be_last(run: RunRecord, number: int) -> bool:
 def _thresholds(
     data: ObjectStore, program: Program, run: RunRecord, index: DataIndex, model: Model
 ) -> Thresholds | None:
-    """Choose a detector's thresholds on the validation images, if there are any. A private run does not: no noise hides them."""
+    """Choose a detector's thresholds on the validation images, if any. Returns None in a private run: no noise would protect them."""
     if program.spec.kind != "detection" or index.validation is None or run.input.privacy is not None:
         return None
     x, y = _examples(data, program, index.validation.key, index.validation.sha256)
@@ -376,7 +381,7 @@ def _select_rows(examples: Examples, rows: slice) -> Examples:
 
 
 def _examples(data: ObjectStore, program: Program, key: str, sha256: str) -> Examples:
-    """Read the examples under `key`."""
+    """Read the file of examples under `key`, verify its checksum, and decode it."""
     return _decoded(program, read_verified(data, key, sha256))
 
 
@@ -388,7 +393,7 @@ def _decoded(program: Program, body: bytes) -> Examples:
 
 
 def _adapted(run: RunRecord, program: Program, model: Model, examples: Examples) -> Model:
-    """Return the model with statistics that are computed from these examples, if clients keep theirs and the model has none."""
+    """Return the model with normalisation statistics computed from these examples if `norm_statistics` is local, or else unchanged."""
     if run.input.norm_statistics != "local" or isinstance(program, SelfTrainingProgram):
         return model
     return with_statistics_of(program, model, as_array(examples[0]), examples[1])
@@ -397,7 +402,7 @@ def _adapted(run: RunRecord, program: Program, model: Model, examples: Examples)
 def _keep_statistics(
     runs: ObjectStore, run: RunRecord, number: int, program: Program, model: Model
 ) -> ModelPointer | None:
-    """Store the model's statistics, if clients keep theirs. They are stored once, since another processor may compute other bits."""
+    """Store the model's normalisation statistics if they are local. The first write counts: another CPU may compute other bits."""
     names = kept_by_clients(program.spec, run.input.norm_statistics)
     if not names:
         return None

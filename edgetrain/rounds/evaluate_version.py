@@ -1,4 +1,4 @@
-"""Measure the version of a run without rounds: on the imported test set, or by the tallies of sites or devices."""
+"""Evaluate a published version in a run that has no rounds: on the imported test set, or on the data of sites or devices."""
 
 from edgetrain import keys
 from edgetrain.contracts import ReportedRound, RoundRequest, RunRecord
@@ -19,7 +19,7 @@ from edgetrain.stores.base import read_verified, write_record
 
 
 def evaluate_version(stores: RoundStores, programs: Programs, run: RunRecord, request: RoundRequest) -> None:
-    """Write the results as `reported.json`, once.
+    """Evaluate the run's base version, and write its metrics as `reported.json`, once.
 
     Raises:
         QuorumNotReached: no site or device has measured the version, or fewer than `min_clients`.
@@ -31,9 +31,9 @@ def evaluate_version(stores: RoundStores, programs: Programs, run: RunRecord, re
         write_record(stores.runs, key, _measure_test_set(stores, programs, run))
         return
     reported = sum_reports(stores, run, request)
-    count, least = len(reported.sites) + len(reported.devices), run.input.min_clients or 1
-    if not reported.metrics or count < least:
-        causes = [f"{count} have shared metrics, and min_clients is {least}"] * bool(reported.metrics)
+    count, min_clients = len(reported.sites) + len(reported.devices), run.input.min_clients or 1
+    if not reported.metrics or count < min_clients:
+        causes = [f"{count} have shared metrics, and min_clients is {min_clients}"] if reported.metrics else []
         raise QuorumNotReached(
             f"version {run.input.base_version} was not measured: {'; '.join([*causes, *reported.remarks()])}"
         )

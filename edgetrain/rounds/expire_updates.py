@@ -21,16 +21,16 @@ def expire_updates(
 ) -> dict[str, int]:
     """Delete the updates and partial sums of every round whose first update is older than `days`. Returns the number of these rounds.
 
-    Masked updates expire, too, because the keeper could uncover them. Those to which clients added noise stay.
+    Masked updates expire, too, because the mask keeper could unmask them. Updates to which clients added noise are kept.
     """
     now = clock()
-    before = now - request.days * DAY_SECONDS
+    cutoff = now - request.days * DAY_SECONDS
 
     def expire(run_id: str) -> int:
         due = {
             number: content
             for number, content in content_of(runs, run_id).items()
-            if min(version.stored_at for version in (*content.updates, *content.sums)) <= before
+            if min(version.stored_at for version in (*content.updates, *content.sums)) <= cutoff
         }
         privacy = read_run_record(runs, run_id).input.privacy if due else None
         if privacy is not None and privacy.where == "client":
@@ -39,6 +39,6 @@ def expire_updates(
             delete_content(runs, run_id, Deletion(round=number, deleted_at=now), content)
         return len(due)
 
-    old = [row.run_id for row in state_table.runs() if datetime.fromisoformat(row.created_at).timestamp() <= before]
+    old = [row.run_id for row in state_table.runs() if datetime.fromisoformat(row.created_at).timestamp() <= cutoff]
     with ThreadPoolExecutor(RUNS_AT_ONCE) as pool:
         return {"rounds": sum(pool.map(expire, old))}

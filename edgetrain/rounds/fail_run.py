@@ -11,7 +11,7 @@ from edgetrain.stores.causes import failure_of
 
 
 def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
-    """Return the error and the cause with which the execution should end.
+    """Mark the run as failed, and return the error and the cause with which the execution should end.
 
     The run's row is changed only if this execution runs the run: an execution that was refused
     because its input differs must not fail another execution's run.
@@ -19,21 +19,20 @@ def fail_run(stores: RoundStores, request: FailRunRequest) -> RunFailure:
     failure = failure_of(request.error, request.cause)
     run_id = run_id_of(request.execution_arn, request.input)
 
-    def failed(row: RunRow) -> RunRow:
+    def mark_failed(row: RunRow) -> RunRow:
         if row.execution_arn != request.execution_arn:
             return row
         return row.model_copy(update={"status": "FAILED", "error": failure.error, "cause": failure.cause})
 
     with suppress(RunNotFound):  # it failed before the run was created
-        stores.state_table.change_run(run_id, failed)
-    if not (
-        isinstance(request.input, dict) and STARTED_BY in request.input
-    ):  # otherwise the execution that waits for this one records it
+        stores.state_table.change_run(run_id, mark_failed)
+    was_handed_over = isinstance(request.input, dict) and STARTED_BY in request.input
+    if not was_handed_over:  # otherwise the execution that waits for this one records it
         stores.measures.add("FailRunFailed", reason=failure.error)
     return failure
 
 
 def run_id_of(execution_arn: str, given: Any) -> str:
-    """Return the id of the run that an execution with this input would belong to, whether or not the run exists."""
+    """Return the run id in the execution's input `given`, or else the one derived from its name. The run need not exist."""
     named = given.get("run_id") if isinstance(given, dict) else None
     return str(named or run_id_from(execution_arn.rsplit(":", 1)[-1]))

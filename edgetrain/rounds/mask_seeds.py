@@ -1,4 +1,4 @@
-"""Find the clients of a round whose masks the mask keeper can remove, or check that those of peers cancel. It does not import NumPy."""
+"""Secure aggregation: choose a run's masks, and check before sealing that a round's masks can be removed. It does not import NumPy."""
 
 import secrets
 from collections.abc import Sequence
@@ -29,7 +29,10 @@ REQUESTS_AT_ONCE: Final = 16
 
 
 def masks_for(run_input: RunInput, against: KeeperTerms | str | None) -> Masks | PeerMasks | None:
-    """Return how the clients of a new run mask their updates: for a keeper, against the peers with this hash, or not at all."""
+    """Return a new run's settings for secure aggregation, with a fresh nonce, or None if `against` is None.
+
+    `against` is the mask keeper's terms, or the hash of the peers if sites mask against each other.
+    """
     if against is None:
         return None
     nonce, weighting = secrets.token_hex(NONCE_BYTES), run_input.strategy.weighting
@@ -42,7 +45,9 @@ def masks_for(run_input: RunInput, against: KeeperTerms | str | None) -> Masks |
 def with_seeds(
     stores: RoundStores, run: RunRecord, cohort: Cohort, receipts: Sequence[Receipt]
 ) -> tuple[list[Receipt], list[Refusal], dict[str, str]]:
-    """Find the updates whose masks the keeper can remove. Returns the updates that count, the refused ones, and the seeds of the former.
+    """Read the encrypted mask seed of each update, and refuse the updates whose seed the mask keeper cannot decrypt.
+
+    Returns the accepted receipts, the refusals, and the accepted seeds by client. Without a mask keeper, all receipts are accepted.
 
     Raises:
         MasksDiffer: the sites mask against each other, and their masks do not cancel.
@@ -52,14 +57,14 @@ def with_seeds(
     if not isinstance(run.masks, Masks):
         return list(receipts), [], {}
 
-    def read(receipt: Receipt) -> str | UpdateRefused:
+    def read_seed(receipt: Receipt) -> str | UpdateRefused:
         try:
             return read_sealed_seed(_header_of(stores, receipt), client=receipt.client)
         except UpdateRefused as error:
             return error
 
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
-        found = dict(zip([receipt.client for receipt in receipts], pool.map(read, receipts), strict=True))
+        found = dict(zip([receipt.client for receipt in receipts], pool.map(read_seed, receipts), strict=True))
     seeds = {client: result for client, result in found.items() if isinstance(result, str)}
     errors = {client: result for client, result in found.items() if isinstance(result, UpdateRefused)}
     question = SeedsQuestion(**question_of(run.masks, cohort), seeds=seeds)
@@ -76,12 +81,13 @@ def with_seeds(
 
 
 def _require_one_context(stores: RoundStores, cohort: Cohort, receipts: Sequence[Receipt]) -> None:
+    """Raise `MasksDiffer` unless the headers of all peers' updates name the same masking context, so that the masks cancel."""
     with ThreadPoolExecutor(REQUESTS_AT_ONCE) as pool:
         headers = pool.map(partial(_header_of, stores), receipts)
         contexts = {one.client: header.metadata.get(CONTEXT) for one, header in zip(receipts, headers, strict=True)}
-    if (discord := find_context_mismatch(contexts)) is not None:
+    if (mismatch := find_context_mismatch(contexts)) is not None:
         raise MasksDiffer(
-            f"round {cohort.round}: {discord}: ask their owners to compare `edgetrain site peers` and their versions of Edgetrain, and "
+            f"round {cohort.round}: {mismatch}: ask their owners to compare `edgetrain site peers` and their versions of Edgetrain, and "
             "start a new run"
         )
 
@@ -92,10 +98,10 @@ def _header_of(stores: RoundStores, receipt: Receipt) -> Header:
 
 
 def question_of(masks: Masks, cohort: Cohort) -> dict[str, Any]:
-    """Return the fields that all questions about a round have. A keeper that knows only the first version refuses later fields."""
-    later = {"version": masks.version, "masked_bytes": cohort.number_format.masked_bytes} if masks.version > 1 else {}
+    """Return the fields common to a round's requests to the mask keeper. Version 1 omits the newer fields, which its keeper refuses."""
+    newer = {"version": masks.version, "masked_bytes": cohort.number_format.masked_bytes} if masks.version > 1 else {}
     return {
-        **later,
+        **newer,
         "run_id": cohort.run_id,
         "round": cohort.round,
         "nonce": masks.nonce,

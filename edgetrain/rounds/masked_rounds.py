@@ -1,4 +1,4 @@
-"""Remove the masks from the sum of a round (docs/secure_aggregation.md)."""
+"""Secure aggregation: remove the masks from the sum of a round's updates (docs/secure_aggregation.md)."""
 
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -37,7 +37,9 @@ def fetch_masks(
     accepted: Sequence[Receipt],
     spec: TaskSpec,
 ) -> ModelPointer | None:
-    """Store the sum of the masks of the `accepted` clients, and return it, or None without a keeper. Repeating it stores the same bytes.
+    """Ask the mask keeper for the sum of the `accepted` clients' masks, store it, and return a pointer to it.
+
+    Returns None if the run has no mask keeper. Repeating it stores the same bytes.
 
     Raises:
         MasksRefused: the keeper refuses to compute it.
@@ -45,10 +47,10 @@ def fetch_masks(
     size = cohort.number_format.masked_bytes
     if not isinstance(run.masks, Masks) or size is None:
         return None
-    keeper, asked = mask_keeper(stores), question_of(run.masks, cohort) | {"masked_bytes": size}
+    keeper, fields = mask_keeper(stores), question_of(run.masks, cohort) | {"masked_bytes": size}
     seeds = {receipt.client: sealed.seeds[receipt.client] for receipt in accepted}
     questions = [
-        SumQuestion(**asked, seeds=seeds, first=start, count=stop - start)
+        SumQuestion(**fields, seeds=seeds, first=start, count=stop - start)
         for start, stop in chunks(count_elements(spec.weights, spec.statistics), limits.MASKS_AT_ONCE)
     ]
     writer = stores.runs.writer(keys.mask_sum(run.run_id, sealed.round))
@@ -66,7 +68,7 @@ def fetch_masks(
 def without_masks(
     store: ObjectStore, partials: Sequence[ByteSource], masks: ModelPointer | None, number_format: NumberFormat
 ) -> Sequence[ByteSource]:
-    """Return the partial sums without masks, in the form of those of plain updates. `masks` is the keeper's answer, if there is one."""
+    """Return partial sums in the format of unmasked updates. `masks` points to the keeper's sum of masks; it is None for peers."""
     if number_format.masked_bytes is None:
         return partials
     found = None if masks is None else open_verified(store, masks.key, masks.sha256)

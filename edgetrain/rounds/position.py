@@ -1,4 +1,4 @@
-"""Where a run stands: its next round, if it has one."""
+"""Find a run's position: its next round, if it has one."""
 
 from edgetrain import keys
 from edgetrain.contracts import EvaluatedRound, LastEvaluation, ReportedRound, RunPosition, RunRecord, RunRow
@@ -9,11 +9,16 @@ from edgetrain.stores.base import read_record
 
 
 def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition:
-    """Return the round with which the run continues. A finished round without a row in the state table is repeated, from its records."""
+    """Return the run's next round, and whether it is due: a run ends at its number of rounds, its target metric or its budget.
+
+    A finished round that the run's row does not count yet is repeated, from its records.
+    """
     rounds_done = row.rounds_done
     if record.input.is_evaluation:
-        asked = LastEvaluation(round=EVALUATION_ROUND, seconds=record.input.device_wait_seconds)
-        return RunPosition(run_id=record.run_id, next_round=EVALUATION_ROUND, more_rounds=False, last_evaluation=asked)
+        evaluation = LastEvaluation(round=EVALUATION_ROUND, seconds=record.input.device_wait_seconds)
+        return RunPosition(
+            run_id=record.run_id, next_round=EVALUATION_ROUND, more_rounds=False, last_evaluation=evaluation
+        )
     more = rounds_done < row.rounds
     if more and rounds_done and record.input.may_end_early:
         last = read_record(stores.runs, keys.evaluated_round(record.run_id, rounds_done), EvaluatedRound)
@@ -31,6 +36,7 @@ def position(stores: RoundStores, record: RunRecord, row: RunRow) -> RunPosition
 
 
 def _reported(stores: RoundStores, run: RunRecord, number: int) -> dict[str, float]:
+    """Return the metrics that sites or devices reported for the model of round `number`; empty if they do not report."""
     if not run.is_reported or not number:
         return {}
     return read_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound).metrics

@@ -35,10 +35,12 @@ def read_secret(seeds: ObjectStore, run_id: str, privacy: RoundPrivacy) -> bytes
 
 
 def secret_of(records: ObjectStore, seeds: Seeds | None, cohort: Cohort) -> bytes:
-    """Return the secret that the round needs, read from `seeds`, or by default from the run's records. Empty if it needs none.
+    """Return the secret that seeds the round's noise, or empty bytes if the round needs none.
+
+    It is read from the store that `seeds` opens, or by default from `records`.
 
     Raises:
-        DataInvalid: see `read_secret`.
+        DataInvalid: the stored secret differs from the one to which the round committed.
     """
     if cohort.seeded_privacy is None:
         return b""
@@ -46,9 +48,9 @@ def secret_of(records: ObjectStore, seeds: Seeds | None, cohort: Cohort) -> byte
 
 
 def noise_of(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> list[ByteSource]:
-    """Return the partial sum of noise that a private round adds to those of its updates.
+    """Return the noise of a private round as a list of one partial sum, which is added to the partial sums of the updates.
 
-    There is none for other rounds, and for those whose noise the mask keeper adds.
+    The list is empty if the round is not private, or if the mask keeper adds the noise.
     """
     if cohort.privacy is None or run.input.privacy is None or cohort.number_format.masked_noise is not None:
         return []
@@ -60,12 +62,12 @@ def noise_of(run: RunRecord, cohort: Cohort, spec: TaskSpec, secret: bytes) -> l
 
 
 def weight_of(cohort: Cohort, summed: int) -> int:
-    """Return the divisor of the sum. In a private round it does not reveal the number of clients."""
+    """Return the divisor of the round's sum: the total weight `summed`, or in a private round the fixed expected number of clients."""
     return summed if cohort.privacy is None else cohort.privacy.expected_clients
 
 
 class Counted(Protocol):
-    """The parameters of a tile in a private round."""
+    """What adaptive clipping needs of a tile: its accepted clients, and how many of their updates were within the clip norm."""
 
     @property
     def accepted(self) -> tuple[str, ...]: ...
@@ -75,7 +77,7 @@ class Counted(Protocol):
 
 
 def privacy_spent(run: RunRecord, cohort: Cohort, tiles: Iterable[Counted], secret: bytes) -> SpentPrivacy | None:
-    """Return the privacy part of the round's record, or None if the run is not private."""
+    """Return the epsilon and delta spent up to this round, and the next round's clip norm; None if the run is not private."""
     settings, privacy = run.input.privacy, cohort.privacy
     if settings is None or privacy is None:
         return None

@@ -1,4 +1,4 @@
-"""PromoteResult: serve a run's version if it passes its self-test and is no worse than the live one."""
+"""PromoteResult: make a run's version the live version if it passes its self-test and is no worse than the current live version."""
 
 from edgetrain import keys
 from edgetrain.contracts import (
@@ -27,7 +27,7 @@ from edgetrain.stores.run_history import read_run_record
 def promote_result(stores: RoundStores, promotions: Promotions, request: PromoteResultRequest) -> PublishedModel:
     """Promote the version or not, and end the run with the reason in its row. A decision is made only once.
 
-    With `error`, an earlier call has failed for good, and this one only records that.
+    If `request.error` is set, an earlier call has failed permanently, and this one only records that.
 
     Raises:
         TransientError: another version was promoted meanwhile; a retry compares with that one.
@@ -35,23 +35,25 @@ def promote_result(stores: RoundStores, promotions: Promotions, request: Promote
     run, version = read_run_record(stores.runs, request.run_id), request.version
     key = keys.model_file(run.task, version, keys.MANIFEST_FILE)
 
-    def is_open(row: RunRow) -> bool:
+    def is_undecided(row: RunRow) -> bool:
         return row.model_version == version and row.promotion is None
 
-    if is_open(stores.state_table.run(run.run_id)):
+    if is_undecided(stores.state_table.run(run.run_id)):
         manifest = read_record(stores.models, key, Manifest)
         is_live, why = _promote(stores, promotions, run, manifest, request.error)
         audience, warning = (describe_api_audience(manifest), warn_about(manifest)) if is_live else (None, None)
         promotion = RunPromotion(is_promoted=is_live, why=why, audience=audience, warning=warning)
         ended = {"status": "SUCCEEDED", "promotion": promotion, "error": None, "cause": None}
-        stores.state_table.change_run(run.run_id, lambda row: row.model_copy(update=ended) if is_open(row) else row)
+        stores.state_table.change_run(
+            run.run_id, lambda row: row.model_copy(update=ended) if is_undecided(row) else row
+        )
     return PublishedModel(run_id=run.run_id, task=run.task, version=version, manifest_key=key)
 
 
 def _promote(
     stores: RoundStores, promotions: Promotions, run: RunRecord, manifest: Manifest, error: str | None
 ) -> tuple[bool, str]:
-    """Return whether the version is live afterwards, and why."""
+    """Promote the version if it is good enough and there was no earlier `error`. Return whether it is the live version now, and why."""
     before = promotions.standing(run.task)
     pointer = None if before is None else parse_record(before.encode(), keys.served_pointer(run.task), ServedPointer)
     if pointer is not None and pointer.version == manifest.version:
@@ -68,7 +70,7 @@ def _promote(
 
 
 def _judged(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manifest | None) -> tuple[bool, str]:
-    """Return whether the version may replace the live one, and why. If the two cannot be compared, a person has to decide."""
+    """Return whether the version may replace the live version, and why. If the two cannot be compared, a person has to decide."""
     if (worse := worse_than_constant(manifest.metrics)) is not None:
         return False, worse
     with fetched(stores.models, manifest, (*needed_files(manifest), keys.SPEC_FILE)) as folder:
@@ -77,8 +79,8 @@ def _judged(stores: RoundStores, run: RunRecord, manifest: Manifest, live: Manif
         except SelfTestFailed as error:
             return False, str(error)
         spec = TaskSpec.model_validate_json((folder / keys.SPEC_FILE).read_bytes())
-    metrics, of_live = measure_both(
+    metrics, live_metrics = measure_both(
         stores.models, manifest, live, read_test_set(stores, read_run_index(stores, run).test)
     )
-    is_good_enough, why = decide_promotion(spec.metrics[0], metrics, live, of_live, 0)
-    return is_good_enough and (live is None or of_live is not None), why
+    is_good_enough, why = decide_promotion(spec.metrics[0], metrics, live, live_metrics, 0)
+    return is_good_enough and (live is None or live_metrics is not None), why

@@ -84,7 +84,7 @@ def publish_model(stores: RoundStores, request: PublishModelRequest, *, clock: C
 
 
 def _end_evaluation(stores: RoundStores, run: RunRecord, version: int) -> PublishedModel:
-    """End a run without rounds. The reply names the version that it has measured."""
+    """Mark a run that only evaluates `version` as succeeded. Nothing is published: the reply names that version."""
     metrics = read_record(stores.runs, keys.reported_round(run.run_id, EVALUATION_ROUND), ReportedRound).metrics
     result = RowResult(round=EVALUATION_ROUND, metric=main_metric(metrics), value=metrics.get(main_metric(metrics)))
     ended = {"status": "SUCCEEDED", "result": result, "error": None, "cause": None}
@@ -103,7 +103,7 @@ def _with_version(row: RunRow, version: int, promote: bool) -> RunRow:
 
 
 def _reported(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> ReportedRound | EvaluatedRound:
-    """Return what clients have reported about the last model, or its evaluation if they were not asked."""
+    """Return the metrics that sites or devices reported for the published round, or the server's evaluation if they do not report."""
     key = keys.reported_round(run.run_id, last.closed.round)
     return read_record(stores.runs, key, ReportedRound) if last.is_reported else last
 
@@ -111,14 +111,17 @@ def _reported(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> Repo
 def _thresholds(
     stores: RoundStores, run: RunRecord, measured: ReportedRound | EvaluatedRound
 ) -> tuple[float | None, float | None]:
-    """Return a detector's score threshold and doubt score: those measured, or else the base version's, unless the run is private."""
+    """Return a detector's score threshold, and the score below which a detection counts as uncertain.
+
+    They are the measured ones, or else the base version's, which a private run does not inherit.
+    """
     if measured.min_score is None:
         return base_thresholds(stores.models, run)
     return measured.min_score, measured.doubt_score
 
 
 def _weights(stores: RoundStores, run: RunRecord, last: EvaluatedRound) -> bytes:
-    """Return the weights of the last global model. If clients keep their statistics, it has those with which it was measured."""
+    """Return the weights file to publish: without auxiliary tensors, and with the normalisation statistics used in its evaluation."""
     body = read_verified(stores.runs, last.closed.next.key, last.closed.next.sha256)
     if last.statistics is None:
         return encode(without_auxiliary(views(body))) if run.client.further else body
@@ -132,30 +135,30 @@ def _files(
 ) -> dict[str, bytes | ModelPointer]:
     """Return the files of a version. There is no frozen model if the program has no template.
 
-    Weights that need no change are only named, so that they are never in memory.
+    Weights that need no change are returned as a pointer, so that they are never in memory.
     `min_score` replaces the score threshold with which a detector was built.
     """
 
-    def built(name: str) -> bytes:
+    def read_built(name: str) -> bytes:
         return stores.models.get(keys.program_file(run.task, run.program_id, name))
 
-    described = built(keys.SPEC_FILE)
-    spec = parse_record(described, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
+    spec_body = read_built(keys.SPEC_FILE)
+    spec = parse_record(spec_body, keys.program_file(run.task, run.program_id, keys.SPEC_FILE), TaskSpec)
     files: dict[str, bytes | ModelPointer] = {
         keys.WEIGHTS_FILE: last.closed.next,
-        spec.program_file: built(spec.program_file),
-        keys.SPEC_FILE: described,
+        spec.program_file: read_built(spec.program_file),
+        keys.SPEC_FILE: spec_body,
     }
     if spec.frozen or run.client.further or last.statistics is not None:
         files[keys.WEIGHTS_FILE] = weights = _weights(stores, run, last)
     if spec.frozen:
-        files[keys.MODEL_FILE] = frozen = frozen_with(built(keys.TEMPLATE_FILE), spec, views(weights))
+        files[keys.MODEL_FILE] = frozen = frozen_with(read_built(keys.TEMPLATE_FILE), spec, views(weights))
         if (test := self_test_of(frozen, spec)) is not None:
             files[keys.SELF_TEST_FILE] = test
         if spec.kind == "detection":
-            files[keys.DETECTOR_FILE] = _with_threshold(built(keys.DETECTOR_FILE), min_score)
+            files[keys.DETECTOR_FILE] = _with_threshold(read_built(keys.DETECTOR_FILE), min_score)
     if stores.models.find(keys.program_file(run.task, run.program_id, keys.LICENSE_FILE)) is not None:
-        files[keys.LICENSE_FILE] = built(keys.LICENSE_FILE)
+        files[keys.LICENSE_FILE] = read_built(keys.LICENSE_FILE)
     return files
 
 
@@ -184,6 +187,7 @@ def _lineage(
     quality: Quality | Assessment | None,
     metrics: Iterable[str],
 ) -> dict[str, Any]:
+    """Return the manifest's lineage: the run, data and program that made the version, its quality, and its privacy loss."""
     base, privacy = run.input.base_version, last.closed.privacy
     lineage = {
         "architecture": "federated",

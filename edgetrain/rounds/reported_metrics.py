@@ -36,37 +36,38 @@ def record_reported(stores: RoundStores, run: RunRecord, request: RoundRequest) 
 
 
 def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> ReportedRound:
-    """Return the metrics of all tallies that clients have sent in this round or evaluation."""
-    number, reports = request.round if request.is_last else request.round - 1, awaited_in(run).reports(stores, request)
+    """Sum the tallies (evaluation counts) that sites or devices sent in this round or final evaluation, and return their metrics."""
+    number = request.round if request.is_last else request.round - 1
+    reports = awaited_in(run).reports(stores, request)
     spec = read_spec(stores, run.task, run.program_id)
-    of_devices = not run.input.sites
-    size = tally_size(spec, constant_box=of_devices)
+    from_devices = not run.input.sites
+    size = tally_size(spec, constant_box=from_devices)
 
     def is_noisy(tally: Tally) -> bool:
-        return not of_devices and has_noise(spec, tally)
+        return not from_devices and has_noise(spec, tally)
 
-    def check(tally: Tally) -> str | None:
-        return None if is_noisy(tally) else contradiction_in(spec, tally, constant_box=of_devices)
+    def find_tally_problem(tally: Tally) -> str | None:
+        return None if is_noisy(tally) else contradiction_in(spec, tally, constant_box=from_devices)
 
     try:
-        summed = sum_of(reports.tallies, size, reports.terms, stores.keeper, check)
+        summed = sum_of(reports.tallies, size, reports.terms, stores.keeper, find_tally_problem)
     except MasksRefused as error:
         summed = Summed(None, (), {}, f"the mask keeper has refused to unmask the tallies ({error})")
     if summed.total is not None and examples_of(summed.total) < 1:
         summed = replace(summed, total=None, why="the tallies have no examples")
     total = summed.total
     noisy = noisy_accuracy_of(spec, total) if total is not None and is_noisy(total) else None
-    exact = {} if total is None or is_noisy(total) else metrics_of(spec, total, constant_box=of_devices)
-    thresholds = None if total is None else thresholds_in(spec, total, constant_box=of_devices)
+    exact = {} if total is None or is_noisy(total) else metrics_of(spec, total, constant_box=from_devices)
+    thresholds = None if total is None else thresholds_in(spec, total, constant_box=from_devices)
     min_score, doubt_score = thresholds or (None, None)
     findings, assessment = None, None
     if total is not None and spec.kind == "detection" and reports.terms.work == "evaluate":
         if run.input.is_evaluation:
             min_score, doubt_score = read_version_threshold(stores.models, run), None
         published, _ = threshold_of(stores.models, run, min_score, "test")
-        findings = findings_at(spec, total, published, constant_box=of_devices)
+        findings = findings_at(spec, total, published, constant_box=from_devices)
     elif total is not None and exact and reports.terms.work == "evaluate":
-        assessment = assess_tally(spec, total).model_copy(update={"tested_by": "devices" if of_devices else "sites"})
+        assessment = assess_tally(spec, total).model_copy(update={"tested_by": "devices" if from_devices else "sites"})
     clients = tuple(
         ClientEvaluation(
             client=site,
@@ -97,7 +98,7 @@ def sum_reports(stores: RoundStores, run: RunRecord, request: RoundRequest) -> R
 
 
 def _why(run: RunRecord, reports: Reports, summed: Summed, left_out: Mapping[str, str]) -> str | None:
-    """Return why there are no metrics. The clients' kind knows best why none has sent a tally."""
+    """Explain why the sites or devices have reported no usable metrics."""
     if run.site_needs is not None and run.site_needs.noisy and reports.terms.work == "train":
         return "sites with a privacy budget measure only the last model"
     return summed.why if reports.tallies or left_out else reports.why_none

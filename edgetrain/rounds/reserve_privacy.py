@@ -38,8 +38,8 @@ def reserve_privacy(
 ) -> dict[str, int]:
     """Write the round's privacy parameters, once. Returns how many clients were drawn.
 
-    A round is charged once, however often its run is retried or resumed. `seeds` is the store of the run's secret, if that is
-    not among its records. `describe` finds the executions of other runs: one that was stopped keeps no room in the budget.
+    A round is charged once, however often its run is retried or resumed. `seeds` opens the store with the run's secret, by default
+    `stores.runs`. `describe` looks up the executions of other runs, so that a stopped run loses its reservation in the budget.
 
     Raises:
         PrivacyBudgetSpent: with this round the run would exceed its epsilon, or the data's budget has no room for its remaining rounds.
@@ -52,7 +52,7 @@ def reserve_privacy(
         reserved = write_record(
             stores.runs, key, _reserve(stores, seeds() if seeds else stores.runs, request, describe)
         )
-    elif reserved.privacy.model is not None:  # a resumed run may have lost its room
+    elif reserved.privacy.model is not None:  # a resumed run may have lost its reservation
         _charge(stores, stores.state_table.run(request.run_id).task, reserved.privacy.model.share, describe)
     return {"drawn": len(reserved.clients)}
 
@@ -60,6 +60,7 @@ def reserve_privacy(
 def _reserve(
     stores: RoundStores, seeds: ObjectStore, request: RoundRequest, describe: Describe | None
 ) -> ReservedRound:
+    """Sample the round's clients, check the run's epsilon, charge the privacy budget, and return the round's privacy parameters."""
     run, number = read_run_record(stores.runs, request.run_id), request.round
     settings = run.input.privacy
     if settings is None:
@@ -104,7 +105,10 @@ def _secret(seeds: ObjectStore, run: RunRecord, before: RoundPrivacy | None) -> 
 
 
 def _share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShare:
-    """Return the run's share before this round. Its first round chooses the noise."""
+    """Return the run's entry for the privacy accountant, as it was before this round. In the first round, the noise is calibrated.
+
+    `clients` is the number of imported clients, and `before` has the previous round's privacy parameters.
+    """
     if before is not None and before.model is not None:
         return before.model.share
     given = run.input
@@ -119,7 +123,7 @@ def _share(run: RunRecord, clients: int, before: RoundPrivacy | None) -> RunShar
 
 
 def _model(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) -> ModelPrivacy | None:
-    """Return what the round's model reveals, together with its task and its base versions."""
+    """Return the privacy loss of the round's model, including that of the task and of the base versions from which it descends."""
     if run.origins is None:
         return None
     loss = None if run.origins.unprotected else compute_privacy_loss(run.origins.earlier.including(share), delta)
@@ -127,6 +131,7 @@ def _model(run: RunRecord, share: RunShare, delta: float, *, is_measured: bool) 
 
 
 def _clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, number: int) -> float:
+    """Return the clip norm of round `number`: the fixed one, or with adaptive clipping the one that the previous round computed."""
     if settings.clip_norm != ADAPTIVE:
         return float(settings.clip_norm)
     if number == 1:
@@ -137,12 +142,12 @@ def _clip_norm(stores: RoundStores, run: RunRecord, settings: PrivacySettings, n
 
 
 def _charge(stores: RoundStores, task: str, share: RunShare, describe: Describe | None) -> None:
-    """Record the run's rounds so far in the budget, and reserve its others."""
+    """Charge the run's rounds so far to the task's privacy budget, and reserve its remaining rounds."""
     reserving = share.model_copy(update={"reserved": max(share.rounds, stores.state_table.run(share.run_id).rounds)})
 
-    def charged(budget: PrivacyBudget) -> PrivacyBudget:
+    def apply_charge(budget: PrivacyBudget) -> PrivacyBudget:
         devices = [] if budget.epsilon is None else charged_devices(stores.tickets, budget)
         others = budget.model_copy(update={"runs": tuple(run for run in budget.runs if run.run_id != share.run_id)})
         return charge_run(budget, reserving, devices, running_runs(stores.state_table, others, describe))
 
-    stores.state_table.change_privacy_budget(task, charged)
+    stores.state_table.change_privacy_budget(task, apply_charge)

@@ -47,16 +47,27 @@ def execute_run(
     on_round: Callable[[EvaluatedRound], None],
     measure: Measure | None = None,
 ) -> PublishedModel:
-    """Execute a run with this input. `on_round` is called with each round after its model was evaluated."""
+    """Execute a whole run in this process, and publish its model.
+
+    Args:
+        stores: the buckets and the state table.
+        sessions: opens the stores on behalf of a client.
+        programs: the cache of the training program and the global model.
+        run_id: the run's id.
+        run_input: the input, as the state machine would get it.
+        train: trains a round's cohort, and stores its updates and receipts.
+        on_round: called with each round after its model was evaluated.
+        measure: evaluates a model on clients' own test sets in other processes. By default this process does it.
+    """
     position = start_run(
         stores, StartRunRequest(execution_arn=run_id, execution_name=run_id, input={**run_input, "run_id": run_id})
     )
     while position.more_rounds:
         number = position.next_round
-        this = RoundRequest(run_id=run_id, round=number)
+        request = RoundRequest(run_id=run_id, round=number)
         if position.is_private:
-            reserve_privacy(stores, this)
-        position = execute_round(stores, sessions, programs, this, train, measure)
+            reserve_privacy(stores, request)
+        position = execute_round(stores, sessions, programs, request, train, measure)
         on_round(read_record(stores.runs, keys.evaluated_round(run_id, number), EvaluatedRound))
     return publish_model(stores, PublishModelRequest(run_id=run_id))
 

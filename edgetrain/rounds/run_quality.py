@@ -1,4 +1,4 @@
-"""Record what the threshold of a run's last detector gives, for its version and its report."""
+"""Record how well a run's published detector does at its score threshold, for the version's manifest and the run's report."""
 
 from typing import Any, Final
 
@@ -7,7 +7,7 @@ import numpy.typing as npt
 
 from edgetrain import keys
 from edgetrain.contracts import ClosedRound, DataIndex, EvaluatedRound, ReportedRound, RunRecord, TaskSpec
-from edgetrain.contracts.quality import ChosenOn, Findings, Quality, RunQuality
+from edgetrain.contracts.quality import ChosenOn, Findings, Quality, RunQuality, Unmeasured
 from edgetrain.contracts.records import is_remote
 from edgetrain.detection.detections import Detection
 from edgetrain.detection.findings import TRAINING_SAMPLE, findings_in, spread_rows, worst_pictures
@@ -23,7 +23,7 @@ from edgetrain.stores.base import find_record, read_record, read_verified, write
 #: The most clients whose training images are read.
 SAMPLED_CLIENTS: Final = 10
 ALL: Final = slice(None)
-#: The detections in some images, and their objects.
+#: The detections in some images, and the ground-truth objects of these images.
 Seen = tuple[list[tuple[Detection, ...]], npt.NDArray[Any]]
 
 
@@ -32,24 +32,24 @@ def record_quality(
 ) -> None:
     """Write `quality.json` of a detector after round `number`, if the cloud's test set or clients' tallies have measured it.
 
-    `program` is None for a trainer in a deployment, where only clients run it.
+    `program` is None if the task has its own trainer and the run is not simulated: then only clients run the model.
     A run with `privacy` uses only a public test set. No private run reads training images for it, or names images to show.
     """
     key = keys.round_quality(run.run_id, number)
     last = read_record(stores.runs, keys.evaluated_round(run.run_id, number), EvaluatedRound)
     reported = find_record(stores.runs, keys.reported_round(run.run_id, number), ReportedRound)
     index = read_run_index(stores, run)
-    is_open = run.input.privacy is None or (run.origins is not None and run.origins.metrics == "public")
-    if is_open and index.test_examples and program is not None:
+    may_disclose = run.input.privacy is None or (run.origins is not None and run.origins.metrics == "public")
+    if may_disclose and index.test_examples and program is not None:
         write_record(stores.runs, key, _in_cloud(stores, sessions, _Model(stores, program, last), run, index, reported))
-    elif is_open and reported is not None and reported.findings is not None:
+    elif may_disclose and reported is not None and reported.findings is not None:
         quality = _quality(run, spec, *threshold_of(stores.models, run, reported.min_score, "test"), reported.findings)
         tested_by = "sites" if run.input.sites else "devices"
         write_record(stores.runs, key, RunQuality(quality=quality.model_copy(update={"tested_by": tested_by})))
 
 
 def read_published_weights(stores: RoundStores, last: EvaluatedRound) -> dict[str, npt.NDArray[np.float32]]:
-    """Return the weights of an evaluated round as a version has them: with the statistics that it was measured with."""
+    """Return an evaluated round's weights as they are published: with the normalisation statistics used in its evaluation."""
     found: dict[str, npt.NDArray[np.float32]] = {}
     for part in filter(None, (last.closed.next, last.statistics)):
         found |= without_auxiliary(weights.views(read_verified(stores.runs, part.key, part.sha256)))
@@ -63,10 +63,10 @@ class _Model:
         self._program, self.spec, self.last = program, program.spec, last
         self._weights = read_published_weights(stores, last)
 
-    def sees(self, examples: bytes, most: int | None = None, part: slice = ALL) -> Seen:
-        """Run it on a `part` of the images of a file, or on at most this many of all."""
+    def sees(self, examples: bytes, max_images: int | None = None, part: slice = ALL) -> Seen:
+        """Return the detections and the ground truth for the rows `part` of a file of examples, or for `max_images` spread over it."""
         tensors = weights.views(examples)
-        rows = part if most is None else spread_rows(len(tensors["x"]), most)
+        rows = part if max_images is None else spread_rows(len(tensors["x"]), max_images)
         objects = np.array(tensors[self.spec.y[0].name][rows])
         return detections_in(self.spec, infer_boxes(self._program, self._weights, tensors["x"][rows], objects)), objects
 
@@ -79,22 +79,23 @@ def _in_cloud(
     index: DataIndex,
     reported: ReportedRound | None,
 ) -> RunQuality:
+    """Measure the detector on the test set. Unless the run is private, also measure training images, and list the worst images."""
     chosen = model.last.min_score or (None if reported is None else reported.min_score)
     min_score, chosen_on = threshold_of(stores.models, run, chosen, "validation")
     labels, part = model.spec.labels, REPORTING if run.divides_test_set else ALL
-    seen = model.sees(read_test_set(stores, index.test), part=part)
-    test = findings_in(*seen, labels, min_score)
+    detections_and_truth = model.sees(read_test_set(stores, index.test), part=part)
+    test = findings_in(*detections_and_truth, labels, min_score)
     if run.is_protected:
         return RunQuality(quality=_quality(run, model.spec, min_score, chosen_on, test))
     if index.validation is not None:
-        seen = model.sees(read_verified(stores.data, index.validation.key, index.validation.sha256))
+        detections_and_truth = model.sees(read_verified(stores.data, index.validation.key, index.validation.sha256))
     elif run.divides_test_set:  # the images are shown by their rows in the whole test set
-        seen = model.sees(read_test_set(stores, index.test))
+        detections_and_truth = model.sees(read_test_set(stores, index.test))
     trained = _training_sample(sessions, model, run, index, model.last.closed)
     training = None if trained is None else findings_in(*trained, labels, min_score)
     return RunQuality(
         quality=_quality(run, model.spec, min_score, chosen_on, test, training),
-        pictures=worst_pictures(*seen, labels, min_score),
+        pictures=worst_pictures(*detections_and_truth, labels, min_score),
         pictures_of="test" if index.validation is None else "validation",
     )
 
@@ -102,7 +103,7 @@ def _in_cloud(
 def _training_sample(
     sessions: ClientSessions, model: _Model, run: RunRecord, index: DataIndex, closed: ClosedRound
 ) -> Seen | None:
-    """Run the model on images of clients that functions have trained in the round, each read in its client's session."""
+    """Run the detector on a sample of the training images of the round's imported clients, each read in its client's session."""
     trained = {update.client for update in closed.updates if not is_remote(update.kind)}
     members = [member for member in index.clients if member.client in trained]
     members = [members[row] for row in spread_rows(len(members), SAMPLED_CLIENTS)]
@@ -126,6 +127,9 @@ def _quality(
     test: Findings,
     training: Findings | None = None,
 ) -> Quality:
+    unmeasured: Unmeasured | None = None
+    if training is None:
+        unmeasured = "private" if run.is_protected else "remote"
     return Quality(
         task=spec.task,
         model=spec.model,
@@ -133,5 +137,5 @@ def _quality(
         chosen_on=chosen_on,
         test=test,
         training=training,
-        unmeasured=None if training is not None else "private" if run.is_protected else "remote",
+        unmeasured=unmeasured,
     )

@@ -9,7 +9,7 @@ from edgetrain.stores.base import ObjectStore, find_record, read_record
 
 
 def threshold_of(models: ObjectStore, run: RunRecord, chosen: float | None, where: ChosenOn) -> tuple[float, ChosenOn]:
-    """Return the score threshold with its origin: the one that was `chosen`, the base version's, or the default."""
+    """Return a score threshold and its origin: `chosen`, from the data `where`; or else the base version's; or else the default."""
     if chosen is not None:
         return chosen, where
     inherited, _ = base_thresholds(models, run)
@@ -17,7 +17,10 @@ def threshold_of(models: ObjectStore, run: RunRecord, chosen: float | None, wher
 
 
 def base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, float | None]:
-    """Return the score threshold and the doubt score for a run that has chosen none: its base version's, unless it is private."""
+    """Return the base version's score threshold, and its score below which a detection counts as uncertain.
+
+    Both are None if the run is private or has no base version, or if that version lacks either value.
+    """
     base = run.input.base_version
     if base is None or run.input.privacy is not None:
         return None, None
@@ -29,7 +32,7 @@ def base_thresholds(models: ObjectStore, run: RunRecord) -> tuple[float | None, 
 
 
 def read_version_threshold(models: ObjectStore, run: RunRecord) -> float:
-    """Return the score threshold of the detector that a run without rounds measures."""
+    """Return the score threshold of the run's base version, or the default, for a run that only evaluates that version."""
     min_score = _find_threshold(models, run.task, run.input.base_version or 0)
     return MIN_SCORE if min_score is None else min_score
 

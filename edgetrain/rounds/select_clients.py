@@ -30,7 +30,7 @@ GRACE_SECONDS = 15
 
 
 def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock = time.time) -> SelectedCohort:
-    """Write the cohort and the map's items, once. The deadline counts from now, also when the run is resumed.
+    """Select and write the cohort and its batches, once. The deadline counts from now, also when the run is resumed.
 
     Raises:
         InvalidRunInput: the run is not private, and its data have a privacy budget by now.
@@ -47,7 +47,7 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
         chosen = sampling.select(index.clients, given.functions, given.seed, request.round)
     else:
         chosen = sampling.named(index.clients, given.cohorts[request.round - 1])
-    now, counted = clock(), last_updates(stores.runs, run, request.round - 1)
+    now, latest_updates = clock(), last_updates(stores.runs, run, request.round - 1)
     cohort = Cohort(
         run_id=run.run_id,
         round=request.round,
@@ -60,7 +60,9 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
             given.strategy.server_learning_rate, given.strategy.schedule, request.round, given.rounds
         ),
         privacy=privacy,
-        last_updates={member.client: counted[member.client] for member in chosen if member.client in counted},
+        last_updates={
+            member.client: latest_updates[member.client] for member in chosen if member.client in latest_updates
+        },
     )
     cohort = write_record(stores.runs, keys.cohort(run.run_id, request.round), cohort)
     batches = batches_of(run, cohort)
@@ -84,10 +86,10 @@ def select_clients(stores: RoundStores, request: RoundRequest, *, clock: Clock =
 
 
 def _longest_pause(batches: int, round_seconds: int) -> int:
-    """Return the bound for the pauses of throttled batches.
+    """Return the longest pause, in seconds, before a throttled batch is retried. `batches` is the number that run concurrently.
 
     Each attempt costs state transitions, so many batches pause longer. The last pause may delay the round's end, so none is longer than
-    a fifth of the round. A round of hours has longer pauses, so that a batch's attempts fit into its history.
+    a fifth of the round. A round of hours has longer pauses, so that a batch's attempts fit into the execution's history.
     """
     return max(2, min(max(limits.THROTTLED_PAUSE_SECONDS, batches // 4, round_seconds // 400), round_seconds // 5))
 

@@ -94,7 +94,8 @@ def read_test_set(stores: RoundStores, test: FileEntry) -> bytes:
     """Return a test set's file. It is read and verified once for all rounds, unless it is large, or its object is replaced or deleted.
 
     Raises:
-        ObjectNotFound, DataInvalid: see `read_verified`.
+        ObjectNotFound: the file does not exist.
+        DataInvalid: its SHA-256 differs from the recorded one.
     """
     stored = stores.data.find(test.key)
     if stored is not None and (stored, test.sha256) in stores.test_sets:
@@ -112,7 +113,7 @@ def read_spec(stores: RoundStores, task: str, program_id: str) -> TaskSpec:
 
 
 def read_exchanged(stores: RoundStores, run: RunRecord) -> TaskSpec:
-    """Return the spec of the run's global models and updates."""
+    """Return the task's spec with the tensors that the run's global models and updates have, including the strategy's auxiliary ones."""
     return read_spec(stores, run.task, run.program_id).exchanged(run.client)
 
 
@@ -133,8 +134,8 @@ def require_quorum(
 ) -> None:
     """Raise `QuorumNotReached` if fewer than `quorum` updates are left. The message names refusals, and the `absence` of clients."""
     if accepted < quorum:
-        of_sites = by_cause((one.client, f"{one.error}: {one.message}") for one in refused if one.kind == "site")
-        reasons = of_sites or "; ".join(
+        site_reasons = by_cause((one.client, f"{one.error}: {one.message}") for one in refused if one.kind == "site")
+        reasons = site_reasons or "; ".join(
             f"{cause.clients[0]} {cause.error}: {cause.message}"
             + (f" (and {len(cause.clients) - 1} more)" if len(cause.clients) > 1 else "")
             for cause in causes_of(refused)

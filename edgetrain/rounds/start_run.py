@@ -46,7 +46,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
         PermanentError: `check_run` refuses the new run.
         RunInputDiffers: the run exists and was started with another input.
         PrivacyBudgetSpent: more rounds would exceed the run's epsilon per example.
-        RunTakenOver: the execution that handed over the run no longer plays it.
+        RunTakenOver: the execution that handed over the run no longer owns it.
     """
     if isinstance(request.input, Mapping) and STARTED_BY in request.input:
         return _continue(stores, request.input)
@@ -72,7 +72,7 @@ def start_run(stores: RoundStores, request: StartRunRequest, *, clock: Clock = t
 
 
 def _parsed(given: Any) -> RunInput:
-    """Check the input's format. An unknown field may be a field of a newer command line."""
+    """Parse the run's input. If its only errors are unknown fields, the message adds that the deployment may be out of date."""
     try:
         return parse_input(given, stored=True)
     except InvalidRunInput as error:
@@ -86,7 +86,7 @@ def _parsed(given: Any) -> RunInput:
 
 
 def _continue(stores: RoundStores, given: Mapping[str, Any]) -> RunPosition:
-    """Check a handed-over run. Its row keeps the name of the execution that handed over, whose status is the run's status."""
+    """Return the position of a handed-over run. Its row keeps naming the execution that handed it over, whose status is the run's."""
     try:
         part = ContinuedRun.model_validate(given)
     except ValidationError as error:
@@ -108,7 +108,9 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
     if client.further:
         body = read_verified(stores.models, weights.key, weights.sha256)
         initial_sha256 = hashlib.sha256(_with_auxiliary(body, spec.exchanged(client))).hexdigest()
-    may_ask = run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
+    needs_total_examples = (
+        run_input.strategy.name in ("scaffold", CUSTOM_STRATEGY) and run_input.strategy.weighting == "examples"
+    )
     return RunRecord(
         run_id=run_id,
         task=run_input.task,
@@ -122,7 +124,9 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
         created_at=datetime.fromtimestamp(now, UTC).isoformat(timespec="milliseconds"),
         code_version=__version__,
         clients=len(index.clients),
-        examples=sum(member.num_examples for member in index.clients) if may_ask and not spec.counts_own_data else None,
+        examples=sum(member.num_examples for member in index.clients)
+        if needs_total_examples and not spec.counts_own_data
+        else None,
         masks=masks_for(run_input, checked.peers or checked.keeper),
         parameters=spec.parameters if run_input.secure_aggregation and run_input.privacy is not None else None,
         defaults=checked.defaults,
@@ -139,7 +143,7 @@ def _new_record(stores: RoundStores, execution_arn: str, checked: CheckedRun, ru
 
 
 def _client_means(checked: CheckedRun, *, is_simulated: bool) -> tuple[str, ...]:
-    """Return those of a trainer's metrics that the run measures at each client, and then averages."""
+    """Return the names of the trainer's metrics that the run measures at each client, and then averages."""
     spec = checked.spec
     if not is_simulated:
         return spec.evaluated
@@ -171,6 +175,7 @@ def _put_initial_model(stores: RoundStores, record: RunRecord) -> None:
 
 
 def _with_auxiliary(body: bytes, exchanged: TaskSpec) -> bytes:
+    """Return a weights file extended by the initial values of the strategy's auxiliary tensors."""
     from edgetrain.federated.auxiliary_tensors import first_global_model  # here, so that other runs start without NumPy
 
     return first_global_model(body, exchanged)

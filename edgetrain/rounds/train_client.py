@@ -56,7 +56,7 @@ Steps = Generator[None, None, Result]
 
 
 class Programs:
-    """The most recent training program and global model, kept for the lifetime of a sandbox."""
+    """The most recent training program and global model, cached for the lifetime of a Lambda execution environment."""
 
     def __init__(self, load: Load = load_built) -> None:
         self._load = load
@@ -75,7 +75,7 @@ class Programs:
         self._held = None
 
     def model(self, stores: RoundStores, pointer: ModelPointer) -> Tensors:
-        """Return a global model, which is read only if it is not the most recent one: a sandbox trains several batches of a round."""
+        """Return a global model's weights, read only if it is not the cached one: one environment trains several batches of a round."""
         if self._model[0] != pointer.sha256:
             self._model = "", {}  # one at a time
             self._model = pointer.sha256, weights.views(read_verified(stores.runs, pointer.key, pointer.sha256))
@@ -92,7 +92,8 @@ def train_client(
 ) -> dict[str, int]:
     """Train every client of the batch that has no receipt yet, each in its own session.
 
-    Returns how many clients have a receipt now, and how many were finally refused. For `note` see `make_update`.
+    Returns how many clients have a receipt now, and how many were finally refused. `note` receives a trainer's warnings, which are
+    meant only for the owner of the data.
 
     Raises:
         TransientError: some clients failed in a way that a retry may fix. The others are done.
@@ -103,7 +104,7 @@ def train_client(
     outcomes: dict[str, bool] = {}
     failed: list[str] = []
 
-    def attempt(client: str) -> Steps[None]:
+    def train_catching_errors(client: str) -> Steps[None]:
         try:
             outcomes[client] = yield from _train_or_refuse(sessions.stores_of(request.run_id, client), work, client)
         except Exception as error:
@@ -112,7 +113,7 @@ def train_client(
             failed.append(f"{client}: {type(error).__name__}: {error}")
 
     is_small = work.program.spec.exchanged(work.run.client).model_bytes <= limits.OVERLAPPED_UPDATE_BYTES
-    _take_steps(map(attempt, request.batch.clients), overlap=is_small and shared.runs.ahead > 0)
+    _take_steps(map(train_catching_errors, request.batch.clients), overlap=is_small and shared.runs.ahead > 0)
     if failed:
         raise TransientError(
             f"{len(failed)} of {len(request.batch.clients)} clients failed: {'; '.join(failed)[:1000]}"
@@ -122,24 +123,24 @@ def train_client(
 
 
 def _take_steps(clients: Iterable[Steps[None]], *, overlap: bool) -> None:
-    """Take both steps for each client. With `overlap`, the second runs in another thread during the next client's first."""
-    with ThreadPoolExecutor(1, thread_name_prefix="storing") as beside:
-        before: Future[None] | None = None
+    """Train each client, and store its update. With `overlap`, another thread stores it while the next client trains."""
+    with ThreadPoolExecutor(1, thread_name_prefix="storing") as pool:
+        storing: Future[None] | None = None
         for steps in clients:
             next(steps, None)
-            if before is not None:  # one at a time: each has an update in memory
-                before.result()
+            if storing is not None:  # one at a time: each has an update in memory
+                storing.result()
             if overlap:
-                before = beside.submit(next, steps, None)
+                storing = pool.submit(next, steps, None)
             else:
                 next(steps, None)
-        if before is not None:
-            before.result()
+        if storing is not None:
+            storing.result()
 
 
 @dataclass(frozen=True)
 class _Work:
-    """The values that the clients of a batch share. `base` are the weights with which they begin, and `code` is a user's strategy."""
+    """The values that the clients of a batch share. `base` is the global model, and `code` the source of a user's own strategy."""
 
     run: RunRecord
     cohort: Cohort
@@ -170,7 +171,7 @@ def _read_work(
 
 
 def _train_or_refuse(stores: RoundStores, work: _Work, client: str) -> Steps[bool]:
-    """Return True if the client has a receipt now. Otherwise the state table has the reason. Errors that a retry may fix are raised."""
+    """Train a client and return True, or record a refusal and return False. An error that a retry may fix is recorded and raised."""
     try:
         yield from _train_one(stores, work, client)
     except PermanentError as error:
@@ -186,7 +187,7 @@ def _train_or_refuse(stores: RoundStores, work: _Work, client: str) -> Steps[boo
 
 
 def _train_one(stores: RoundStores, work: _Work, client: str) -> Steps[None]:
-    """Make sure that the client has a receipt. An existing one is left unchanged."""
+    """Train a client, yield, and then store its state, update and receipt. A client that already has a receipt is skipped."""
     run, cohort, started = work.run, work.cohort, work.clock()
     if stores.state_table.receipt(run.run_id, cohort.round, client) is not None:
         return

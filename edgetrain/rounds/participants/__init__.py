@@ -28,5 +28,5 @@ def participants_of(run: RunRecord) -> tuple[Participants, ...]:
 
 
 def awaited_in(run: RunRecord) -> Participants:
-    """Return the kind that decides how long a round waits, and what is known of all clients: the remote one, if there is one."""
+    """Return the kind of client that a round waits for: the run's sites or devices if it has any, or else its Lambda functions."""
     return participants_of(run)[-1]

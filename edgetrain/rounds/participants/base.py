@@ -39,7 +39,7 @@ REQUESTS_AT_ONCE: Final = 16
 
 @dataclass(frozen=True)
 class Invited:
-    """The number of clients that could join a round, and whether none is left to wait for."""
+    """The result of inviting clients: how many could join the round, and whether there is no client left to wait for."""
 
     available: int
     is_done: bool
@@ -47,7 +47,7 @@ class Invited:
 
 @dataclass(frozen=True)
 class Collected:
-    """The decisions on the updates of a round so far, the number of its tickets, and what has become of each site's work."""
+    """A round's updates so far: a receipt or a refusal for each, the number of tickets issued, and the outcome of each site's work."""
 
     verdicts: tuple[Receipt | Refusal, ...]
     tickets: int = 0
@@ -57,7 +57,7 @@ class Collected:
 
     @classmethod
     def join(cls, parts: Sequence[Self]) -> Self:
-        """Return the parts of several kinds of clients as one."""
+        """Merge what was collected from several kinds of clients, keeping the order."""
         return cls(
             tuple(verdict for part in parts for verdict in part.verdicts),
             sum(part.tickets for part in parts),
@@ -76,7 +76,10 @@ class Collected:
 
 @dataclass(frozen=True)
 class Reports:
-    """What clients have sent about one model under these `terms`, by client. `why_none` is the reason if nobody has sent a tally."""
+    """The clients' evaluations of one model, by client: `tallies` (counts to be summed into metrics) and sites' `own` metrics.
+
+    `terms` is the request that they answer, and `why_none` is the reason to show if no client has sent a tally.
+    """
 
     terms: SiteTerms | Measuring
     tallies: Mapping[str, Tally]
@@ -89,7 +92,7 @@ class Reports:
 class Participants(ABC):
     """The clients of one kind in a run."""
 
-    #: Whether the run's records name each client's last update, for its state. Otherwise the registry of devices does.
+    #: Whether each client's last accepted update, which identifies its state, is in the run's records rather than the device registry.
     are_known_to_run: ClassVar[bool] = True
 
     def __init__(self, run: RunRecord) -> None:
@@ -97,26 +100,26 @@ class Participants(ABC):
 
     @abstractmethod
     def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
-        """Give the clients the round's work, also again for an execution that resumes the run."""
+        """Offer the round's work to the clients. It is called again when an execution resumes the run."""
 
     @abstractmethod
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> Collected:
-        """Judge the updates that have arrived. The round stays open."""
+        """Accept or refuse each update that has arrived. The round stays open."""
 
     @abstractmethod
     def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
-        """Make further receipts late, and return the final decisions. `first` is the result of `collect`."""
+        """Stop accepting updates, and return the final receipts and refusals. `first` is the earlier result of `collect`."""
 
     @abstractmethod
     def total_weight(self, weight: int) -> int | None:
         """Return the weight of all clients of the run, or None if it is unknown. `weight` is that of a round's updates."""
 
     def absence(self, own: Collected) -> str:
-        """Return words for the clients that a round lacks although no refusal names them, or nothing if there are none."""
+        """Explain, for a quorum error, why clients are missing without a refusal, or return "". `own` is the result of `collect`."""
         return ""
 
     def require_quorum(self, own: Collected, number: int) -> None:  # noqa: B027
-        """Raise `QuorumNotReached` if this kind has a quorum besides the round's, and its `own` updates are too few."""
+        """Raise `QuorumNotReached` if this kind has a separate quorum, and its `own` accepted updates in round `number` are too few."""
 
     @property
     def silence_seconds(self) -> int:
@@ -124,18 +127,21 @@ class Participants(ABC):
         return -(-self.run.input.device_wait_seconds // 2)
 
     def last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
-        """Return the evaluation that the clients make after the run's last round, if they make one."""
+        """Return the round and the time limit for the clients' evaluation of the final model, or None if they do not evaluate it."""
         return None
 
     def reports(self, stores: RoundStores, request: RoundRequest) -> Reports:
-        """Return what the clients have measured in a sealed round, or end the last evaluation and return its answers."""
+        """Return the evaluations that the clients sent in a sealed round. With `request.is_last`, end and read the final evaluation."""
         raise NotImplementedError(f"{type(self).__name__} report no metrics")
 
 
 def judged(
     stores: RoundStores, cohort: Cohort, member: ClientData | None, receipt: Receipt, checked: Mapping[str, Receipt]
 ) -> Receipt | Refusal:
-    """Return a receipt, or its refusal. Those that were `checked` before are accepted without a request."""
+    """Return the receipt if it matches the stored update, or else a refusal.
+
+    `member` is the client's entry in the cohort, or None for a remote client. A receipt that is in `checked` is not checked again.
+    """
     try:
         if receipt != checked.get(receipt.client):
             _check_receipt(stores, cohort, member, receipt)
@@ -152,7 +158,7 @@ def at_once(stores: RoundStores) -> int:
 def _check_receipt(stores: RoundStores, cohort: Cohort, member: ClientData | None, receipt: Receipt) -> None:
     """Check a receipt without reading the update. S3 has already checked the SHA-256 during the upload.
 
-    If the client is a device, not a `member`, only the device knows its number of examples. That number was bounded when it was reported.
+    `member` is None for a remote client. Only that client knows its number of examples, which was bounded when it was reported.
     """
     client = receipt.client
     if receipt.key != keys.update(cohort.run_id, cohort.round, client):

@@ -27,12 +27,12 @@ from edgetrain.support.at_once import map_at_once
 
 
 class Devices(Participants):
-    """The clients that get a ticket for a round. Those that are missing do not count against it."""
+    """Devices and browsers, which get a ticket for a round. One that drops out is not refused."""
 
     are_known_to_run = False
 
     def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
-        """Open the round, unless it is sealed; or the evaluation of the last round's model, if enough devices can measure it."""
+        """Open the round unless it is sealed. With `request.is_last`, open the final evaluation if enough devices can take part."""
         run, number = self.run, request.round
         available = _available(stores, run, number, now)
         goal = self._tallies_to_await(stores, number) if request.is_last else None
@@ -50,7 +50,7 @@ class Devices(Participants):
         return Invited(available, is_done=opened.closed or opened.received >= opened.round.goal)
 
     def _tallies_to_await(self, stores: RoundStores, number: int) -> int:
-        """Return how many devices could measure in the last round; 0 if they are too few for a masked sum, or have been asked."""
+        """Return how many devices the final evaluation waits for: 0 if it is done, or if they are too few for secure aggregation."""
         if stores.runs.find(keys.reported_round(self.run.run_id, number)) is not None:
             return 0
         if self.run.input.is_evaluation:
@@ -59,6 +59,7 @@ class Devices(Participants):
         return able if self.run.masks is None or able >= self.run.masks.fewest else 0
 
     def _able_in(self, stores: RoundStores, number: int) -> list[Receipt]:
+        """Return the receipts of the devices in sealed round `number` whose evaluations are summed."""
         sealed = read_record(stores.runs, keys.sealed_round(self.run.run_id, number), SealedRound)
         return measuring_among(sealed.accepted)
 
@@ -68,41 +69,41 @@ class Devices(Participants):
     def absence(self, own: Collected) -> str:
         given, silent = self.run.input, own.tickets - len(own.verdicts)
         if not own.tickets:
-            came = "no device or browser came"
+            turnout = "no device or browser came"
         elif silent:
-            came = f"{silent} of the {own.tickets} devices and browsers that came sent no update"
+            turnout = f"{silent} of the {own.tickets} devices and browsers that came sent no update"
         elif own.tickets < given.most_updates - given.functions:
-            came = f"only {own.tickets} of {given.devices} devices and browsers came"
+            turnout = f"only {own.tickets} of {given.devices} devices and browsers came"
         else:
             return ""
         return (
-            f"{came} in time (device_wait_seconds is {given.device_wait_seconds}): see what `edgetrain device train --task "
+            f"{turnout} in time (device_wait_seconds is {given.device_wait_seconds}): see what `edgetrain device train --task "
             f"{self.run.task}` prints on the devices, and resume the run when they are ready"
         )
 
     def require_quorum(self, own: Collected, number: int) -> None:
-        came, wanted = len(own.accepted), self.run.input.min_devices or 0
-        if came < wanted:
+        accepted, wanted = len(own.accepted), self.run.input.min_devices or 0
+        if accepted < wanted:
             raise QuorumNotReached(
-                f"round {number}: {came} updates of devices and browsers were accepted, min_devices is {wanted}: resume the run when "
+                f"round {number}: {accepted} updates of devices and browsers were accepted, min_devices is {wanted}: resume the run when "
                 "more of them are online"
             )
 
     def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
-        """Close the round's counter. Receipts that arrived since the first look count."""
+        """Close the round's counter of updates. Receipts that arrived since `collect` still count."""
         counted = stores.tickets.close(self.run.task, cohort.run_id, cohort.round)
         return collect_tickets(stores, cohort, {receipt.client: receipt for receipt in first.accepted}, counted)
 
     def total_weight(self, weight: int) -> int | None:
-        """Return None: nobody knows all devices."""
+        """Return None: the whole population of devices is unknown."""
         return None
 
     def last_evaluation(self, rounds_done: int) -> LastEvaluation | None:
-        """Return the evaluation, if the run asks for metrics. It waits as long as a round does without a sign of any device."""
+        """Return the final evaluation, if devices report metrics. Its time limit is the heartbeat timeout of a round."""
         return LastEvaluation(round=rounds_done, seconds=self.silence_seconds) if self.run.devices_report else None
 
     def reports(self, stores: RoundStores, request: RoundRequest) -> Reports:
-        """Read the tallies of the devices that have a receipt. So their set is final, as the mask keeper requires."""
+        """Read the evaluation tallies of only the devices that have a receipt, so that the set is final, as the mask keeper requires."""
         run, number = self.run, request.round
         receipts = able = [] if run.input.is_evaluation else self._able_in(stores, number)
         if request.is_last:
@@ -110,10 +111,10 @@ class Devices(Participants):
             receipts = measuring_among(row.receipt for row in read_tickets(stores, request, counted) if row.receipt)
         clients = [receipt.client for receipt in receipts]
 
-        def read(client: str) -> Tally | None:
+        def read_tally(client: str) -> Tally | None:
             return find_record(stores.runs, keys.tally(run.run_id, number, request.work, client), Tally)
 
-        found = dict(zip(clients, map_at_once(read, clients, at_once(stores)), strict=True))
+        found = dict(zip(clients, map_at_once(read_tally, clients, at_once(stores)), strict=True))
         return Reports(
             measuring_for(run, number, request.work),
             {client: tally for client, tally in found.items() if tally is not None},
@@ -123,7 +124,7 @@ class Devices(Participants):
 
 
 def _why_none(run: RunRecord, able: int) -> str:
-    """Return why no device has sent a tally, if this many of the round's devices have test examples."""
+    """Explain why no device has sent an evaluation tally. `able` is the number of the round's devices that have test examples."""
     if run.input.is_evaluation:
         return (
             f"no device has measured it within --device-wait: `edgetrain device train --task {run.task}` has to run on devices with "
@@ -140,7 +141,7 @@ def _why_none(run: RunRecord, able: int) -> str:
 
 
 def _available(stores: RoundStores, run: RunRecord, number: int, now: float) -> int:
-    """Estimate how many of the clients that poll could join the round. Only the rows of the sample are read."""
+    """Estimate how many of the polling devices could join round `number`, from the registry rows of a sample of them."""
     group = Census(stores.tickets.pollers.current(now)).group(run.task)
     ready = sum(
         client.set_aside_at is None

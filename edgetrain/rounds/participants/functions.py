@@ -27,17 +27,17 @@ THROTTLED: Final = (
 
 
 class Functions(Participants):
-    """The members of a round's cohort. Each has a receipt or a refusal in the end."""
+    """The imported clients in a round's cohort, which Lambda functions train. Each ends with a receipt or a refusal."""
 
     def invite(self, stores: RoundStores, request: InviteDevicesRequest, now: float, wake: Wake | None) -> Invited:
-        """Wait for none: the state machine invokes the functions itself, with `batches_of`."""
+        """Invite no client: the state machine itself invokes a function for each batch from `split_into_batches`."""
         return Invited(available=0, is_done=True)
 
     def collect(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest) -> Collected:
         return self._judge(stores, cohort, request, {})
 
     def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
-        """Block the missing receipts. Those that arrived since the first look count."""
+        """Seal the round in the state table, which blocks the missing receipts. Receipts that arrived since `collect` still count."""
         checked = {receipt.client: receipt for receipt in first.accepted}
         stores.state_table.seal(
             cohort.run_id, cohort.round, sorted({one.client for one in cohort.clients} - checked.keys())
@@ -50,25 +50,26 @@ class Functions(Participants):
     def _judge(
         self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, checked: dict[str, Receipt]
     ) -> Collected:
-        """Decide in the cohort's order. For throttled clients that are missing or late, the throttling is the reason."""
+        """Return a receipt or a refusal for each client, in the cohort's order. Missing or late throttled clients get `ClientThrottled`."""
         names, throttled = [member.client for member in cohort.clients], self._throttled(cohort, request)
         receipts = {
             receipt.client: receipt for receipt in stores.state_table.receipts(cohort.run_id, cohort.round, names)
         }
         # A receipt takes precedence over a refusal. Refusals are read only for clients without a receipt, so in most rounds for none.
-        without = [name for name in names if name not in receipts]
+        without_receipt = [name for name in names if name not in receipts]
         refusals = {
-            refusal.client: refusal for refusal in stores.state_table.refusals(cohort.run_id, cohort.round, without)
+            refusal.client: refusal
+            for refusal in stores.state_table.refusals(cohort.run_id, cohort.round, without_receipt)
         }
 
         def judge(member: ClientData) -> Receipt | Refusal:
             if (receipt := receipts.get(member.client)) is not None:
                 return judged(stores, cohort, member, receipt, checked)
-            own = refusals.get(member.client)
-            if member.client in throttled and (own is None or own.error == UpdateLate.__name__):
+            recorded = refusals.get(member.client)
+            if member.client in throttled and (recorded is None or recorded.error == UpdateLate.__name__):
                 return Refusal.of(cohort.run_id, cohort.round, ClientThrottled(THROTTLED, client=member.client))
             missing = UpdateMissing("no receipt arrived before the round was sealed", client=member.client)
-            return own or Refusal.of(cohort.run_id, cohort.round, missing)
+            return recorded or Refusal.of(cohort.run_id, cohort.round, missing)
 
         return Collected(tuple(map_at_once(judge, cohort.clients, at_once(stores))))
 
@@ -80,5 +81,5 @@ class Functions(Participants):
 
 
 def batches_of(run: RunRecord, cohort: Cohort) -> tuple[ClientBatch, ...]:
-    """Return the items of the map that trains a cohort."""
+    """Split a cohort into batches of clients. The state machine's Map state invokes one function for each batch."""
     return sampling.batch(cohort.clients, count_batches(run.input, len(cohort.clients)))

@@ -1,4 +1,7 @@
-"""What a run asks of the sites and devices that measure its models, and which devices do. It does not import NumPy."""
+"""What a run asks of the sites and devices that evaluate its models, and which devices take part. It does not import NumPy.
+
+A client answers with a tally: counts that are summed over all clients, and then turned into metrics.
+"""
 
 import hashlib
 from collections.abc import Iterable
@@ -10,7 +13,10 @@ from edgetrain.contracts.sites.at_operator import NOISY_TALLY_MARK
 
 
 def tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
-    """Return the masks of the tallies of a kind of work. The keeper answers once for each nonce and round, so each kind has its own."""
+    """Return the secure aggregation settings for the tallies sent during `work`, or None if the run has no masks.
+
+    The mask keeper answers only once for each nonce and round, so each kind of work gets a separate nonce.
+    """
     if run.masks is None:
         return None
     nonce = hashlib.sha256(f"{work}/{run.masks.nonce}".encode()).hexdigest()[: len(run.masks.nonce)]
@@ -20,14 +26,14 @@ def tally_masks(run: RunRecord, work: str) -> Masks | PeerMasks | None:
 
 
 def wants_metrics(run: RunRecord, number: int, work: str) -> bool:
-    """Return whether clients measure the model that they get for this work. Nobody needs the metrics of a run's first weights."""
+    """Return whether clients evaluate the model that they get for `work` in round `number`. The initial model is not evaluated."""
     return run.is_reported and (work == "evaluate" or number > 1)
 
 
 def measuring_for(
     run: RunRecord, number: int, work: Literal["train", "evaluate"], *, is_last_round: bool = False
 ) -> Measuring:
-    """Return the request to devices in a round's training, or in the evaluation of its model."""
+    """Return the request that tells devices whether and how to evaluate the model that they get for `work` in round `number`."""
     masks = tally_masks(run, work)
     assert not isinstance(masks, PeerMasks), "only sites have peers"  # noqa: S101
     return Measuring(
@@ -42,6 +48,6 @@ def measuring_for(
 
 
 def measuring_among(receipts: Iterable[Receipt]) -> list[Receipt]:
-    """Return the receipts of the devices whose tallies are summed. Of too many, their checksums choose a sample."""
+    """Return the receipts of the devices whose tallies are summed, sorted by client. If too many can evaluate, checksums pick a sample."""
     able = sorted((receipt for receipt in receipts if receipt.can_measure), key=lambda receipt: receipt.sha256)
     return sorted(able[: limits.MOST_TALLIES], key=lambda receipt: receipt.client)

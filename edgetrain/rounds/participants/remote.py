@@ -48,7 +48,10 @@ def read_tickets(stores: RoundStores, request: RoundRequest, counted: int) -> li
 
 
 def collect_tickets(stores: RoundStores, cohort: Cohort, checked: Mapping[str, Receipt], counted: int = 0) -> Collected:
-    """Judge the round's tickets, of which `counted` are known to have a receipt. A client that has dropped out gets no verdict."""
+    """Return a receipt or a refusal for each of the round's tickets, except for those of clients that dropped out.
+
+    Receipts in `checked` are not checked again. At least `counted` tickets are known to have a receipt.
+    """
     tickets = read_tickets(stores, RoundRequest(run_id=cohort.run_id, round=cohort.round), counted)
 
     def judge(ticket: TicketRow) -> Receipt | Refusal | None:
@@ -64,7 +67,10 @@ def collect_tickets(stores: RoundStores, cohort: Cohort, checked: Mapping[str, R
 def open_round(
     stores: RoundStores, run: RunRecord, request: InviteDevicesRequest, available: int, now: float
 ) -> OpenRound:
-    """Return the round as remote clients get it: its terms, its files and its deadline. The last evaluation has the round's result."""
+    """Return the round as remote clients get it: its terms, its files and its deadline. Nothing is stored.
+
+    `available` is the estimated number of clients that could join. For the final evaluation, the weights are the round's result.
+    """
     cohort = _read_cohort(stores, run, request.round, now)
     model = cohort.base
     if request.is_last and not run.input.is_evaluation:
@@ -74,7 +80,7 @@ def open_round(
     program = keys.PROGRAM_FILE if run.trainer is None else keys.TRAINER_FILE
     trainer = None if run.trainer is None else read_spec(stores, run.task, run.program_id).trainer
 
-    def unchanging(key: str) -> StoredFile:
+    def describe_cached(key: str) -> StoredFile:
         if key not in stores.program_files:
             stores.program_files[key] = stored_file(stores.models, key)
         return stores.program_files[key]
@@ -88,13 +94,13 @@ def open_round(
         share=invitations.share_of(seats, available),
         opened_at=now,
         deadline=now + given.device_wait_seconds,
-        program=unchanging(keys.program_file(run.task, run.program_id, program)),
-        spec=unchanging(keys.program_file(run.task, run.program_id, keys.SPEC_FILE)),
+        program=describe_cached(keys.program_file(run.task, run.program_id, program)),
+        spec=describe_cached(keys.program_file(run.task, run.program_id, keys.SPEC_FILE)),
         files=tuple(
             StoredFile(key=keys.trainer_file(run.task, file.sha256), sha256=file.sha256, size=file.size)
             for file in contents_of(trainer).values()
         ),
-        strategy=None if code is None else unchanging(keys.strategy_file(code)),
+        strategy=None if code is None else describe_cached(keys.strategy_file(code)),
         weights=stored_file(stores.runs, model.key, model.sha256),
         device_rounds=most_rounds(run),
         program_features=run.program_features,
@@ -102,7 +108,7 @@ def open_round(
 
 
 def _read_cohort(stores: RoundStores, run: RunRecord, number: int, now: float) -> Cohort:
-    """Return a round's cohort. A run without rounds has stored none, and gets one without clients."""
+    """Read a round's cohort. A run that only evaluates a version has stored none, and gets a cohort without clients."""
     if not run.input.is_evaluation:
         return read_record(stores.runs, keys.cohort(run.run_id, number), Cohort)
     base = ModelPointer(key=keys.global_model(run.run_id, 0), sha256=run.initial_sha256)
@@ -122,7 +128,7 @@ def most_rounds(run: RunRecord) -> int | None:
 
 
 def stored_file(store: ObjectStore, key: str, sha256: str = "") -> StoredFile:
-    """Describe the object under a key. S3 does not know the SHA-256 of an object that was uploaded in parts."""
+    """Return an object's key, size and SHA-256. The checksum is computed if it is neither given nor known to S3 (multipart uploads)."""
     found = store.find(key)
     if found is None:
         raise ObjectNotFound(f"{key} does not exist")

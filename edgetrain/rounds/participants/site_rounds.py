@@ -25,7 +25,9 @@ from edgetrain.stores.run_context import site_store
 
 
 def terms_for(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
-    """Return the terms of a round's training, or of the evaluation of its model."""
+    """Return the terms that all sites get for `work` in round `number`: training, or the evaluation of the round's model."""
+    # With fedmuon the server makes the steps, so the clients' settings alone would train nothing worth comparing.
+    has_local_baseline = work == "evaluate" and run.input.strategy.name != "fedmuon" and not run.input.is_evaluation
     return SiteTerms(
         work=work,
         task=run.task,
@@ -34,10 +36,7 @@ def terms_for(run: RunRecord, number: int, work: SiteWork) -> SiteTerms:
         sites=run.input.sites,
         wants_metrics=wants_metrics(run, number, work),
         masks=tally_masks(run, work),
-        # With fedmuon the server makes the steps, so the clients' settings alone would train nothing worth comparing.
-        alone=Alone(rounds=number, settings=run.client)
-        if work == "evaluate" and run.input.strategy.name != "fedmuon" and not run.input.is_evaluation
-        else None,
+        alone=Alone(rounds=number, settings=run.client) if has_local_baseline else None,
     )
 
 
@@ -49,9 +48,18 @@ def invite_sites(
     first: StoredFile | None,
     counted: Mapping[str, CountedUpdate],
 ) -> bool:
-    """Give the sites their work, and wake them. Returns whether none is left to wait for."""
+    """Give each site its job, and wake it. Returns True if there is no site left to wait for.
 
-    def job_of(site: str) -> SiteJob:
+    Args:
+        stores: the step's stores.
+        wake: notifies a site that it has work.
+        terms: the work, and the sites that are to do it.
+        opened: the round's files and deadline.
+        first: in the final evaluation, the run's initial weights, from which a site can train a local baseline.
+        counted: each site's last accepted update, which identifies its state.
+    """
+
+    def build_job(site: str) -> SiteJob:
         return SiteJob(
             terms=terms,
             outcome=SiteOutcome(site=site),
@@ -64,17 +72,17 @@ def invite_sites(
             last_update=counted.get(site),
         )
 
-    jobs = {site: job_of(site) for site in terms.sites}
+    jobs = {site: build_job(site) for site in terms.sites}
     if hand_out(site_store(stores), wake, jobs):
         return False
     return is_over(jobs[terms.sites[0]], outcomes_of(site_store(stores), terms))
 
 
 def require_one_order(task: str, outcomes: Iterable[SiteOutcome]) -> None:
-    """Check that the sites have given the model the same columns in the same order, if their files decide that.
+    """Check that all sites whose files determine the model's input columns have the same columns in the same order.
 
     Raises:
-        ColumnsDiffer: they have not.
+        ColumnsDiffer: the columns' names or order differ between sites.
     """
     orders: dict[str, list[str]] = {}
     for outcome in outcomes:
@@ -91,7 +99,10 @@ def require_one_order(task: str, outcomes: Iterable[SiteOutcome]) -> None:
 def missing_updates(
     terms: SiteTerms, outcomes: Collection[SiteOutcome], judged: Collection[Receipt | Refusal], *, are_peers: bool
 ) -> list[Refusal]:
-    """Return a refusal for each site about whose update there is no other decision."""
+    """Return a refusal for each site that has neither a receipt nor a refusal in `judged`.
+
+    `are_peers` is True if the sites mask against each other, so that the round ends as soon as one of them is gone.
+    """
     known, refusals = {verdict.client for verdict in judged}, []
     was_cut_short = are_peers and any(outcome.is_gone for outcome in outcomes)
     for outcome in outcomes:

@@ -30,8 +30,8 @@ class Sites(Participants):
         """Give the sites a round's training, or the evaluation of the last round's model."""
         assert wake is not None, "InviteDevices can wake sites"  # noqa: S101
         run, number, count = self.run, request.round, len(self.run.input.sites)
-        done = keys.reported_round if request.is_last else keys.sealed_round
-        if stores.runs.find(done(run.run_id, number)) is not None:
+        final_key = keys.reported_round if request.is_last else keys.sealed_round
+        if stores.runs.find(final_key(run.run_id, number)) is not None:
             return Invited(count, is_done=True)
         opened = open_round(stores, run, request, 0, now)  # each site's job has a copy, and devices do not see it
         counted, first = last_updates(stores.runs, run, number if request.is_last else number - 1), None
@@ -53,11 +53,11 @@ class Sites(Participants):
         return replace(sent, verdicts=(*sent.verdicts, *silent), outcomes=outcomes)
 
     def close(self, stores: RoundStores, cohort: Cohort, request: SealRoundRequest, first: Collected) -> Collected:
-        """Keep the first decisions: sites had until their deadline."""
+        """Return the result of `collect` unchanged: the sites' deadline has already passed."""
         return first
 
     def absence(self, own: Collected) -> str:
-        """Say that peers have no sum without each other."""
+        """Explain that secure aggregation among peers needs every site, or return "" if the sites are not peers."""
         if not isinstance(self.run.masks, PeerMasks):
             return ""
         return (
@@ -66,7 +66,10 @@ class Sites(Participants):
         )
 
     def total_weight(self, weight: int) -> int | None:
-        """Return the number of sites. The examples of all are known only if every round needs them all."""
+        """Return the number of sites with uniform weighting.
+
+        With weighting by examples, return the round's `weight` if the quorum is all sites, and None otherwise.
+        """
         given = self.run.input
         if given.strategy.weighting == "uniform":
             return len(given.sites)

@@ -25,7 +25,7 @@ class Finding:
 
 @dataclass(frozen=True, kw_only=True)
 class RoundVerdict:
-    """One round. `recomputed`: model and state were recomputed, and equal the stored and the recorded ones.
+    """The result of verifying one round. `recomputed`: model and state were recomputed, and equal the stored and the recorded ones.
 
     In a private round without access to the secret of its noise, only the sums were recomputed (`is_summed`). `deleted` says why updates
     of the round were deleted on purpose, so that it can no longer be recomputed.
@@ -42,7 +42,10 @@ class RoundVerdict:
 
 @dataclass(frozen=True, kw_only=True)
 class RunVerdict:
-    """A run. `head_sha256` is the checksum of the last round's record. With a chain it covers all earlier records."""
+    """The result of verifying a run.
+
+    `head_sha256` is the checksum of the last round's record; if `chained`, it covers all earlier records.
+    """
 
     run_id: str
     rounds: tuple[RoundVerdict, ...]

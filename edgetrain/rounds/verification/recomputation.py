@@ -63,7 +63,7 @@ class Remade:
 
 @dataclass(frozen=True)
 class TileRefusals:
-    """The clients of a tile, as in its record."""
+    """The outcome of a recomputed tile: its accepted clients, its refusals, and how many updates were within the clip norm."""
 
     accepted: tuple[str, ...]
     refused: tuple[Refusal, ...]
@@ -88,24 +88,24 @@ class Recomputation:
     ) -> tuple[bool, str | None]:
         """Check that each update's sealed version exists with the recorded bytes. One that was refused as missing may be missing.
 
-        Returns whether all do, and the causes of those that are missing on purpose, which are no findings.
+        Returns whether all are intact, and why any were deleted on purpose. Such deletions are not findings.
         """
         before = len(self._findings.found)
-        excuses, causes = {deletion.client: deletion.cause for deletion in deletions}, set()
-        gone = {refusal.client for refusal in closed.refused if refusal.error == MISSING_UPDATE}
+        deleted_for, causes = {deletion.client: deletion.cause for deletion in deletions}, set()
+        refused_as_missing = {refusal.client for refusal in closed.refused if refusal.error == MISSING_UPDATE}
         for receipt in sealed.accepted:
             add = partial(self._findings.add, key=receipt.key, client=receipt.client, version_id=receipt.version_id)
             what = f"{receipt.key} (version {receipt.version_id}), the update of {receipt.client},"
             found = self._store.find(receipt.key, version_id=receipt.version_id)
             if found is None:
-                if cause := excuses.get(receipt.client) or excuses.get(None):
+                if cause := deleted_for.get(receipt.client) or deleted_for.get(None):
                     causes.add(cause)
-                elif receipt.client not in gone:
+                elif receipt.client not in refused_as_missing:
                     add("missing", message=f"{what} is missing")
                 continue
             if found.size != receipt.size:
-                says = f"{what} has {found.size} bytes: {receipt.size} were sealed"
-                add("altered", message=says, byte=min(found.size, receipt.size))
+                message = f"{what} has {found.size} bytes: {receipt.size} were sealed"
+                add("altered", message=message, byte=min(found.size, receipt.size))
                 continue
             # The bytes are read, because S3's metadata do not prove them.
             sha256 = sha256_of(self._store.open(receipt.key, version_id=receipt.version_id, size=receipt.size))
@@ -114,7 +114,7 @@ class Recomputation:
         return len(self._findings.found) == before and not causes, " and ".join(sorted(causes)) or None
 
     def stored(self, pointer: Pointer, *, report: bool = True) -> ByteSource | None:
-        """Open the object that `pointer` names and check its bytes. None: they differ from the record, which is a finding with `report`."""
+        """Open the object that `pointer` names, or return None if it is missing or its SHA-256 differs. `report` makes that a finding."""
         found = self._store.find(pointer.key)
         if found is None:
             if report:
@@ -125,8 +125,8 @@ class Recomputation:
         if sha256 == pointer.sha256:
             return source
         if report:
-            says = f"{pointer.key} has the SHA-256 {sha256}: {pointer.sha256} was recorded"
-            self._findings.add("altered", pointer.key, says)
+            message = f"{pointer.key} has the SHA-256 {sha256}: {pointer.sha256} was recorded"
+            self._findings.add("altered", pointer.key, message)
         return None
 
     def remake(
@@ -139,7 +139,7 @@ class Recomputation:
     ) -> Remade | None:
         """Recompute the round from its verified updates. If none of them can be added, there is a finding, and the result is None.
 
-        `secret` is the secret of a private run's noise.
+        `start` is the previous model and state, `masks` points to the mask keeper's sum of masks, and `secret` seeds a private run's noise.
         """
         strategy = self.strategy(server_rate(self._run, cohort))
         with ExitStack() as partials, ExitStack() as undo:
@@ -200,8 +200,8 @@ class Recomputation:
                 elif (
                     byte := first_difference(made, self._store.open(key, version_id=found.version_id, size=found.size))
                 ) is not None:
-                    says = f"{key}: byte {byte} differs from the one that was recomputed from the round's updates"
-                    self._findings.add("altered", key, says, byte=byte)
+                    message = f"{key}: byte {byte} differs from the one that was recomputed from the round's updates"
+                    self._findings.add("altered", key, message, byte=byte)
         self._compare_counts(tiles, closed, cohort, sealed)
         return len(self._findings.found) == before
 
@@ -216,8 +216,8 @@ class Recomputation:
     def compare(self, made: Remade, closed: ClosedRound, cohort: Cohort, sealed: SealedRound) -> tuple[bool, bool]:
         """Compare the record and the stored objects with the recomputed ones. Each difference is a finding.
 
-        Returns whether there is none, and whether the next round started from the recomputed objects, which is the case if an object or at
-        least its record equals them.
+        Returns whether there is no difference, and whether the next round started from the recomputed objects. The latter holds if each
+        of them equals the stored object, or at least its recorded checksum.
         """
         before = len(self._findings.found)
         self._compare_record(made, closed, cohort, sealed)
@@ -238,6 +238,7 @@ class Recomputation:
     def _compare_counts(
         self, tiles: Sequence[TileRefusals], closed: ClosedRound, cohort: Cohort, sealed: SealedRound
     ) -> None:
+        """Add a finding for each field of the round's record (updates, refusals, examples, loss) that differs from the recomputed one."""
         key = keys.closed_round(self._run.run_id, closed.round)
         accepted, refused = counted(sealed, tiles)
         for name, value in made_from(cohort, accepted, refused).items():
@@ -248,25 +249,25 @@ class Recomputation:
                 continue
             client = None
             if isinstance(value, tuple):
-                odd = {
+                differing = {
                     getattr(item, "client", item[0] if isinstance(item, tuple) else "")
                     for item in {*claimed} ^ {*value}
                 }
-                client = min(odd, default=None)
-                says = f"{key}: {name} differs from the recomputed list, first at client {client}"
+                client = min(differing, default=None)
+                message = f"{key}: {name} differs from the recomputed list, first at client {client}"
             else:
-                says = f"{key}: {name} is {claimed}: {value} was recomputed"
-            self._findings.add("differs", key, says, client=client)
+                message = f"{key}: {name} is {claimed}: {value} was recomputed"
+            self._findings.add("differs", key, message, client=client)
 
     def _compare_bytes(self, made: TemporaryOutput, key: str, pointer: Pointer | None, *, width: int) -> bool:
-        """Compare `made` with the object under `key` and with its record. Returns True if it equals one of the two."""
+        """Compare `made` with the object under `key` and with its record. Returns True if it equals either. `width`: bytes per element."""
         record = keys.closed_round(self._run.run_id, self._findings.round or 0)
         sha256 = made.sha256()
         recorded = pointer is not None and (pointer.key, pointer.sha256) == (key, sha256)
         if not recorded:
             named = "nothing" if pointer is None else f"{pointer.key} with the SHA-256 {pointer.sha256}"
-            says = f"{record} refers to {named}: the recomputed object is {key} with {sha256}"
-            self._findings.add("differs", record, says)
+            message = f"{record} refers to {named}: the recomputed object is {key} with {sha256}"
+            self._findings.add("differs", record, message)
         found = self._store.find(key)
         if found is None:
             self._findings.add("missing", key, f"{key} is missing")
@@ -275,11 +276,11 @@ class Recomputation:
         byte = first_difference(made, stored)
         if byte is not None:
             place = place_of(byte, self._spec.weights, width=width)
-            says = (
+            message = (
                 f"{key}: byte {byte} ({place}) is {byte_of(stored, byte)}: "
                 f"{byte_of(made, byte)} was recomputed from the round's updates"
             )
-            self._findings.add("altered" if recorded else "differs", key, says, byte=byte)
+            self._findings.add("altered" if recorded else "differs", key, message, byte=byte)
         return recorded or byte is None
 
 

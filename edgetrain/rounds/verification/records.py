@@ -1,4 +1,4 @@
-"""Read a round's records, and check them against the chain and against each other."""
+"""Read a round's records, and check them against each other and against the hash chain that links the rounds."""
 
 import hashlib
 from collections.abc import Iterable
@@ -30,7 +30,7 @@ Record = TypeVar("Record", bound=Contract)
 
 @dataclass(frozen=True)
 class Link:
-    """A record that the next one must name: its key, its round (0: the run itself) and its SHA-256, if it exists."""
+    """A link of the hash chain: a record's key, its round (0 for the run's own record), and its SHA-256 if the record exists."""
 
     key: str
     round: int
@@ -93,7 +93,7 @@ class Records:
         return RoundRecords(Link(key, number, sha256), closed, cohort, sealed, statistics)
 
     def _check_links(self, key: str, links: Iterable[tuple[Link, str | None]]) -> None:
-        """Check that each link's SHA-256 is the one that the record under `key` names, if it names any: those of older versions do not."""
+        """Compare each link's SHA-256 with the one that the record under `key` names for it. Records of older versions name none."""
         named = [sha256 is not None for _, sha256 in links]
         if not all(named) and (any(named) or self._chained):
             self._findings.add(
@@ -112,7 +112,7 @@ class Records:
                 )
 
     def _check_evaluated(self, run: RunRecord, closed: ClosedRound, *, is_last: bool) -> ModelPointer | None:
-        """Compare the record of the evaluation with that of the round. Returns the statistics that it names."""
+        """Check that the evaluation's record has the same closed round. Returns the pointer to its normalisation statistics, if any."""
         key = keys.evaluated_round(run.run_id, closed.round)
         if is_last and self._store.find(key) is None:
             return None
@@ -125,7 +125,7 @@ class Records:
     def check(self, run: RunRecord, records: RoundRecords, base: ModelPointer | None) -> bool:
         """Compare the records with each other, before anything is summed. `base` is the previous model, if it is known.
 
-        Returns True if all three agree.
+        Returns True if the cohort, the seal and the closed round all exist and agree.
         """
         before = len(self._findings.found)
         number = records.link.round

@@ -68,7 +68,7 @@ def first_difference(made: ByteSource, stored: ByteSource) -> int | None:
 
 
 def byte_of(source: ByteSource, offset: int) -> str:
-    """Return one byte in readable form."""
+    """Return the byte at `offset` in hexadecimal, or "not there" if the source is shorter."""
     if offset >= source.size:
         return "not there"
     one = bytearray(1)
@@ -77,11 +77,14 @@ def byte_of(source: ByteSource, offset: int) -> str:
 
 
 def place_of(offset: int, specs: Sequence[TensorSpec], *, width: int) -> str:
-    """Return the tensor and the element of a byte, in a model (`width` 4, after its header) or in a raw array of the state (8)."""
-    first = len(header_bytes(specs)) if width == 4 else 0
-    if offset < first:
+    """Name the tensor and the element that contain the byte at `offset`.
+
+    `width` is the size of an element: 4 in a model file, which has a header, and 8 in a raw array of the strategy's state.
+    """
+    header_size = len(header_bytes(specs)) if width == 4 else 0
+    if offset < header_size:
         return "in the header"
-    element = (offset - first) // width
+    element = (offset - header_size) // width
     for spec in specs:
         if element < spec.size:
             return f"in {spec.name}, element {element}"

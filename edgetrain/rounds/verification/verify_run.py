@@ -60,7 +60,7 @@ def verify_run(
 
 
 def _strategy_code(models: ObjectStore, run: RunRecord, findings: Findings) -> bytes | None:
-    """Return the source of a user's own strategy, which is empty for a built-in one, or None with a finding if it is not the run's."""
+    """Return the source of a user's own strategy (empty for a built-in one), or None with a finding if it is missing or altered."""
     key = keys.strategy_file(run.input.strategy.code or "")
     try:
         return read_strategy_code(models, run.input.strategy)
@@ -118,7 +118,7 @@ class _Verification:
         )
 
     def _remake(self, number: int, records: RoundRecords) -> bool:
-        """Return True if the round was recomputed and is the same. The result is kept for the next round."""
+        """Recompute the round, and return True if it equals what is stored. The result is kept as the next round's input."""
         if records.statistics is not None:
             self._recomputation.stored(records.statistics)
         agree = self._records.check(self._run, records, self._base(number))
@@ -175,7 +175,7 @@ class _Verification:
         return None if self._last is None else self._last.next
 
     def _start(self, number: int, cohort: Cohort) -> Start | None:
-        """Return the recomputed result of the previous round, or else the stored one, if its bytes match the record."""
+        """Return the round's input: the previous round's recomputed model and state, or else the stored ones if they match their record."""
         if self._made is not None:
             return self._made.start()
         # After the first round, such an error was already found in the round that made the object.
@@ -191,6 +191,7 @@ class _Verification:
         return Start(model, arrays) if arrays.keys() == set(names) else None
 
     def _keep(self, made: Remade | None) -> None:
+        """Keep `made` as the next round's input, and delete the temporary files of the previous one."""
         if self._made is not None:
             self._made.close()
         self._made = made
