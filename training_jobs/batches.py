@@ -13,7 +13,7 @@ import tensorflow as tf
 from edgetrain import limits
 from edgetrain.detection.views import GENTLE, Views
 
-#: If features are computed once, an image has this many fixed views, itself included, as far as all of them are at most MOST_VIEWED.
+#: If features are computed only once, an image has up to this many views (itself and augmented copies), within MAX_TOTAL_VIEWS.
 VIEWS: Final = 3
 MOST_VIEWED: Final = 3_000
 
@@ -22,42 +22,43 @@ Array = npt.NDArray[Any]
 
 def order_of(rows: Array, size: int, rng: np.random.Generator) -> Array:
     """Return the rows in a random order, as batches [n, size]; the last one is filled up with other rows."""
-    wanted = -(-len(rows) // size) * size
-    return np.concatenate([rng.permutation(rows) for _ in range(-(-wanted // len(rows)))])[:wanted].reshape(-1, size)
+    padded_count = -(-len(rows) // size) * size
+    permutations = [rng.permutation(rows) for _ in range(-(-padded_count // len(rows)))]
+    return np.concatenate(permutations)[:padded_count].reshape(-1, size)
 
 
 def gathered(order: Array, x: Array, *others: Array) -> Any:
-    """Return the batches of `order`: their examples as float32, and their rows of the other arrays."""
+    """Return a data set with a batch for each row of indices in `order`: from `x` as float32, and from each of the `others`."""
     all_x, *all_others = map(tf.constant, (x, *others))
 
-    def batch_of(chosen: Any) -> tuple[Any, ...]:
+    def gather(chosen: Any) -> tuple[Any, ...]:
         return tf.cast(tf.gather(all_x, chosen), tf.float32), *(tf.gather(other, chosen) for other in all_others)
 
     batches = tf.data.Dataset.from_tensor_slices(order)
-    return _untuned(batches.map(batch_of).prefetch(2))
+    return _untuned(batches.map(gather).prefetch(2))
 
 
 @contextmanager
-def computed(count: int, batch_of: Callable[[int], tuple[Array, ...]]) -> Iterator[Any]:
-    """Yield `count` batches, which a function computes from their numbers. One thread calls it, during the step before.
+def computed(count: int, make_batch: Callable[[int], tuple[Array, ...]]) -> Iterator[Any]:
+    """Yield a data set of `count` batches. A background thread calls `make_batch(number)`, one training step ahead.
 
     TensorFlow would not do that itself: it prefetches nothing from Python while its operators have to be deterministic.
     """
-    with ThreadPoolExecutor(1, thread_name_prefix="batches") as beside:
-        coming = lru_cache(2)(lambda number: beside.submit(batch_of, number))
-        formats = [(part.dtype, part.shape) for part in coming(0).result()]
+    with ThreadPoolExecutor(1, thread_name_prefix="batches") as executor:
+        submit_once = lru_cache(2)(lambda number: executor.submit(make_batch, number))
+        formats = [(part.dtype, part.shape) for part in submit_once(0).result()]
 
         def take(number: Any) -> tuple[Array, ...]:
-            wanted = coming(int(number))
-            coming(min(int(number) + 1, count - 1))
-            return wanted.result()
+            current = submit_once(int(number))
+            submit_once(min(int(number) + 1, count - 1))
+            return current.result()
 
-        def tensors_of(number: Any) -> tuple[Any, ...]:
+        def take_tensors(number: Any) -> tuple[Any, ...]:
             parts = tf.numpy_function(take, [number], [tf.as_dtype(dtype) for dtype, _ in formats])
             x, *others = (tf.ensure_shape(part, shape) for part, (_, shape) in zip(parts, formats, strict=True))
             return tf.cast(x, tf.float32), *others
 
-        yield _untuned(tf.data.Dataset.range(count).map(tensors_of))
+        yield _untuned(tf.data.Dataset.range(count).map(take_tensors))
 
 
 def _untuned(batches: Any) -> Any:
@@ -68,7 +69,7 @@ def _untuned(batches: Any) -> Any:
 
 
 def with_views(pictures: Array, objects: Array, seed: int) -> tuple[Array, Array]:
-    """Return the images and their objects, followed by gently changed copies of all of them, if there are few."""
+    """Return the images and their objects, followed by mildly augmented copies of all of them if the data set is small."""
     copies = min(VIEWS, MOST_VIEWED // len(pictures), limits.FIXED_VIEWS_BYTES // pictures.nbytes) - 1
     if copies < 1:
         return pictures, objects

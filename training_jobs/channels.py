@@ -1,4 +1,4 @@
-"""Read a channel: examples as safetensors, in any number of files, or images with a COCO file."""
+"""Read a SageMaker input channel: examples as safetensors, in any number of files, or images with a COCO file."""
 
 import json
 import sys
@@ -30,7 +30,7 @@ Array = npt.NDArray[Any]
 FILE_MODES = ("File", "FastFile")
 #: The folder to which an import writes images (`edgetrain.keys.pictures_prefix`). Otherwise they are next to the COCO file.
 PICTURES = "pictures"
-#: So that the images of a large client are not in memory twice.
+#: Images that are decoded at once, so that those of a large client are not in memory twice.
 DECODED_AT_ONCE = 64
 
 
@@ -49,7 +49,7 @@ class Channel:
 
 
 def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
-    """Return the examples, with files sorted by name.
+    """Return the examples of the channel `name`, in the order of their files' names.
 
     Raises:
         TrainingJobInvalid: the channel is missing, or one of its files has no examples of this task.
@@ -73,7 +73,7 @@ def read_channel(folders: JobFolders, name: str, task: Task) -> Channel:
 
 
 def with_room(channel: Channel, most: int) -> Channel:
-    """Return a detector's examples with room for `most` objects in each image."""
+    """Pad a detector's labels to `most` objects for each image. Padding has the class -1."""
     y = np.pad(channel.y, ((0, 0), (0, most - channel.y.shape[1]), (0, 0)))
     y[:, channel.y.shape[1] :, 0] = -1
     return replace(channel, y=y)
@@ -111,6 +111,7 @@ def read_base(folders: JobFolders) -> dict[str, Array]:
 
 
 def _check_mode(config: Path, name: str) -> None:
+    """Check that the job has the channel `name`, and that SageMaker provides it as files."""
     try:
         channels = json.loads(config.read_text())
     except (OSError, ValueError) as error:
@@ -123,12 +124,12 @@ def _check_mode(config: Path, name: str) -> None:
 
 
 def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
-    """Return every image in the network's format."""
+    """Decode a COCO folder into the task's examples. `annotated` are its files instances*.json, of which there must be one."""
     if len(annotated) > 1:
         raise TrainingJobInvalid(f"{folder} holds {len(annotated)} files instances*.json: expected one")
-    beside = folder / PICTURES
+    imported = folder / PICTURES
     try:
-        pictures = beside if beside.is_dir() else annotated[0].parent
+        pictures = imported if imported.is_dir() else annotated[0].parent
         collection = CocoFolder(annotated[0], pictures, most_pictures=sys.maxsize)
         source = PictureSource(task.with_objects(collection.most_objects), collection, HoldOut(share=0), is_whole=True)
         parts = list(source)
@@ -138,10 +139,10 @@ def _read_pictures(task: Task, folder: Path, annotated: list[Path]) -> Channel:
     x, begin = np.empty((len(y), *task.x.shape), np.uint8), 0
     for part in parts:
         for first in range(0, len(part.y), DECODED_AT_ONCE):
-            some = part.x[first : first + DECODED_AT_ONCE]
-            x[begin : begin + len(some)], begin = some, begin + len(some)
-    whose = [part.client for part in parts for _ in part.y]
-    corrected = tuple(number for number, client in enumerate(whose) if client == keys.FEEDBACK_CAMERA)
+            decoded = part.x[first : first + DECODED_AT_ONCE]
+            x[begin : begin + len(decoded)], begin = decoded, begin + len(decoded)
+    clients = [part.client for part in parts for _ in part.y]
+    corrected = tuple(number for number, client in enumerate(clients) if client == keys.FEEDBACK_CAMERA)
     return Channel(x, y, collection.labels, corrected)
 
 
@@ -151,8 +152,10 @@ def _read(path: Path, task: Task) -> Channel:
     except (OSError, safetensors.SafetensorError) as error:
         raise TrainingJobInvalid(f"{path.name} is not a safetensors file: {error}") from error
     x, y, (wanted,) = tensors.get("x"), tensors.get("y"), task.y
-    whole = x is not None and y is not None and x.dtype in (np.float32, np.uint8) and x.shape == (len(x), *task.x.shape)
-    if x is None or y is None or not whole or y.shape != (len(x), *wanted.shape):
+    is_x_valid = (
+        x is not None and y is not None and x.dtype in (np.float32, np.uint8) and x.shape == (len(x), *task.x.shape)
+    )
+    if x is None or y is None or not is_x_valid or y.shape != (len(x), *wanted.shape):
         shapes = {name: f"{array.dtype} {list(array.shape)}" for name, array in tensors.items()}
         raise TrainingJobInvalid(
             f"{path.name} holds {shapes}: expected x float32 {['n', *task.x.shape]} and y {['n', *wanted.shape]}"

@@ -16,7 +16,7 @@ from edgetrain.federated import weights
 
 ENDING: Final = ".safetensors"
 STATE: Final = "state"
-#: The newest one, and an older one in case SageMaker has not stored the newest completely.
+#: How many recent checkpoints are kept: the newest, and an older one in case SageMaker has not stored the newest completely.
 KEPT: Final = 2
 
 Tensors = Mapping[str, npt.NDArray[Any]]
@@ -48,7 +48,7 @@ class Checkpoints:
         self._folder, self._job = folder, job
 
     def newest(self) -> tuple[State, dict[str, npt.NDArray[Any]]] | None:
-        """Return the last complete checkpoint whose best epoch also exists."""
+        """Return the state and tensors of this job's last complete checkpoint whose best epoch is also stored, or None."""
         for file in sorted(self._folder.glob(f"epoch-*{ENDING}"), reverse=True):
             checkpoint = _read(file)
             if checkpoint is not None and checkpoint[0].job == self._job and self._file(checkpoint[0].best).is_file():
@@ -59,12 +59,12 @@ class Checkpoints:
         """Write a checkpoint atomically, and delete those that are no longer needed."""
         self._folder.mkdir(parents=True, exist_ok=True)
         file = self._file(state.epoch)
-        fresh = file.with_name(f".{file.name}")
-        with fresh.open("wb") as opened:
+        temporary = file.with_name(f".{file.name}")
+        with temporary.open("wb") as opened:
             opened.write(weights.encode(tensors, {STATE: state.model_dump_json()}))
             opened.flush()
             os.fsync(opened.fileno())
-        fresh.replace(file)
+        temporary.replace(file)
         kept = {self._file(epoch) for epoch in (state.best, *range(state.epoch - KEPT + 1, state.epoch + 1))}
         for old in self._folder.glob(f"epoch-*{ENDING}"):
             if old not in kept:

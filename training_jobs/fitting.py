@@ -29,7 +29,7 @@ from training_jobs.hyperparameters import Hyperparameters
 from training_jobs.learner import Learner
 from training_jobs.time_limit import TimeIsUp, TimeLimit
 
-#: Measured parts of the data: prefixes of their metrics' names.
+#: The prefixes of the metrics' names, for each evaluated part of the data.
 VALIDATION, TEST = "validation", "test"
 #: Fraction of corrected examples in an epoch: people correct few images, and the model is wrong in these.
 CORRECTED_SHARE: Final = 0.25
@@ -40,10 +40,10 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True)
 class Fitted:
-    """A trained Keras model with its spec and metrics: those of the test set by their own names, the others as they were printed.
+    """A trained Keras model with its spec and metrics. Test metrics have no prefix; the others are named as in the log.
 
-    `min_score` and `doubt_score` are a detector's thresholds, and `quality` is what they give. `licences` are the files with the notices
-    of pretrained layers.
+    For a detector, `min_score` is the threshold for reporting an object, and detections below `doubt_score` are doubtful. `quality`
+    describes the results on the test set. `licences` are the files with the notices of pretrained layers.
     """
 
     model: Any
@@ -60,9 +60,9 @@ def fit(
     task: Task,
     name: str,
     data: Examples,
-    wanted: Hyperparameters,
+    hyperparameters: Hyperparameters,
     checkpoints: Path,
-    say: Say,
+    log: Say,
     *,
     validation: tuple[Array, Array] | None = None,
     base: Mapping[str, Array] = MappingProxyType({}),
@@ -73,24 +73,34 @@ def fit(
 
     The same examples and hyperparameters give the same model on one type of machine, however often the job was interrupted. With several
     GPUs each processes one batch, and the learning rate is multiplied by their number (Goyal et al., "Accurate, Large Minibatch SGD", 2017,
-    section 2.1). `say` gets a line of metrics for each epoch. `base` are initial weights, by their names in a program. `corrected` are
-    examples (by their numbers) that are used more often: they make up at least `CORRECTED_SHARE` of an epoch. `began` is the start of the
-    instance's time (default: now). Without `validation`, which are examples and their labels, a part of the training examples is used.
-    If the backbone is tuned and there is no `base`, a training with the frozen backbone comes first.
+    section 2.1). If the backbone is tuned and there is no `base`, a training with the frozen backbone comes first.
+
+    Args:
+        task: the task whose model is trained.
+        name: the name of one of its models.
+        data: the training and test examples.
+        hyperparameters: the job's settings.
+        checkpoints: the folder for checkpoints, from which an interrupted training resumes.
+        log: gets a line of metrics for each epoch, and other notes.
+        validation: examples and their labels. By default a part of the training examples is held out.
+        base: initial weights, by their names in the training program.
+        corrected: the indices of examples from feedback. They are repeated until they make up `CORRECTED_SHARE` of an epoch.
+        began: the Unix time from which this instance's run time counts; by default, now.
 
     Raises:
         TrainingJobInvalid: `base` does not fit this model, a setting does not apply to it, or no epoch ended in time.
         ModelDiverged: the loss is not finite.
     """
-    if wanted.views and task.kind != "detection":
+    if hyperparameters.views and task.kind != "detection":
         raise TrainingJobInvalid(f"views is true: expected false for task {task.name!r}, which is not a detector")
-    if wanted.tune_backbone:
+    if hyperparameters.tune_backbone:
         _check_tunable(task, name)
-    if wanted.tune_backbone and not base:  # the gradients of an untrained head would spoil the pretrained layers
+    # The gradients of an untrained head would spoil the pretrained layers.
+    if hyperparameters.tune_backbone and not base:
         from edgetrain.tasks.compiler.variables import program_weights
 
-        say("training the other layers first, with the backbone frozen")
-        frozen = wanted.model_copy(update={"tune_backbone": False})
+        log("training the other layers first, with the backbone frozen")
+        frozen = hyperparameters.model_copy(update={"tune_backbone": False})
         first = fit(
             task,
             name,
@@ -105,19 +115,20 @@ def fit(
         base = program_weights(first.model)
     train, held_out_weight = np.arange(len(data.y)), None
     if validation is None:
-        train, held_out = split(len(data.y), wanted)
+        train, held_out = split(len(data.y), hyperparameters)
         validation = data.x[held_out], data.y[held_out]
         held_out_weight = None if data.sample_weight is None else data.sample_weight[held_out]
     with quiet():
-        job = Learner(task, name, data.x, data.y, more_often(train, corrected), wanted, data.sample_weight)
-    job.begin_with(base)
-    validation_weights = job.weights_of(validation[1], held_out_weight)
-    if job.task.origins.get("optimizer") == COMPILE:
-        say(
-            f"the model's compiled optimizer is for federated runs: this training uses {wanted.optimizer.title()} with its own settings"
+        learner = Learner(task, name, data.x, data.y, more_often(train, corrected), hyperparameters, data.sample_weight)
+    learner.begin_with(base)
+    validation_weights = learner.weights_of(validation[1], held_out_weight)
+    if learner.task.origins.get("optimizer") == COMPILE:
+        log(
+            f"the model's compiled optimizer is for federated runs: "
+            f"this training uses {hyperparameters.optimizer.title()} with its own settings"
         )
-    settings = {**wanted.model_dump(exclude={"max_seconds"}), "model": name}
-    identity = job_of(
+    settings = {**hyperparameters.model_dump(exclude={"max_seconds"}), "model": name}
+    job_hash = job_of(
         settings,
         data.x,
         data.y,
@@ -125,43 +136,45 @@ def fit(
         *base.values(),
         *([] if data.sample_weight is None else [data.sample_weight]),
     )
-    kept = Checkpoints(checkpoints, identity)
-    state, checkpoint = State(job=identity), kept.newest()
-    limit = TimeLimit(wanted.max_seconds, time.time() if began is None else began)
+    saved = Checkpoints(checkpoints, job_hash)
+    state, checkpoint = State(job=job_hash), saved.newest()
+    limit = TimeLimit(hyperparameters.max_seconds, time.time() if began is None else began)
     if checkpoint is not None:
         state = checkpoint[0]
-        job.restore(checkpoint[1])
+        learner.restore(checkpoint[1])
         limit.resume(state.seconds)
-        say(f"continuing after epoch {state.epoch}")
-    while state.epoch < wanted.epochs and state.epoch - state.best < max(1, wanted.patience):
+        log(f"continuing after epoch {state.epoch}")
+    while state.epoch < hyperparameters.epochs and state.epoch - state.best < max(1, hyperparameters.patience):
         if state.epoch and not limit.has_room():
-            say(f"stopping after epoch {state.epoch}: the next one would not end within {wanted.max_seconds} seconds")
+            log(
+                f"stopping after epoch {state.epoch}: the next one would not end within {hyperparameters.max_seconds} seconds"
+            )
             break
         try:
             with limit.epoch():
                 metrics = {
-                    "train_loss": job.epoch(state.epoch),
-                    **job.measured(VALIDATION, *validation, validation_weights),
+                    "train_loss": learner.epoch(state.epoch),
+                    **learner.measured(VALIDATION, *validation, validation_weights),
                 }
         except TimeIsUp as error:
             if not state.epoch:
                 raise TrainingJobInvalid(
-                    f"no epoch ended within {wanted.max_seconds} seconds: expected a larger max_seconds or a faster instance"
+                    f"no epoch ended within {hyperparameters.max_seconds} seconds: expected a larger max_seconds or a faster instance"
                 ) from error
-            say(f"stopping in epoch {state.epoch + 1}: {wanted.max_seconds} seconds are over")
+            log(f"stopping in epoch {state.epoch + 1}: {hyperparameters.max_seconds} seconds are over")
             break
-        say(f"epoch={state.epoch + 1} {pairs(metrics)}")
+        log(f"epoch={state.epoch + 1} {pairs(metrics)}")
         if not all(map(math.isfinite, metrics.values())):
             raise ModelDiverged(
                 f"the loss is not finite after {state.epoch + 1} epochs: a smaller learning rate may help"
             )
         history = (*state.history, metrics)
         losses = [epoch[f"{VALIDATION}_loss"] for epoch in history]
-        best = 1 + int(np.argmin(losses)) if wanted.patience else len(history)
+        best = 1 + int(np.argmin(losses)) if hyperparameters.patience else len(history)
         state = state.model_copy(update={"history": history, "best": best, "seconds": limit.used})
-        kept.write(state, job.tensors())
-    job.restore(kept.tensors_of(state.best))
-    return _finished(job, state, data, train, validation, say)
+        saved.write(state, learner.tensors())
+    learner.restore(saved.tensors_of(state.best))
+    return _finished(learner, state, data, train, validation, log)
 
 
 def _check_tunable(task: Task, name: str) -> None:
@@ -175,66 +188,73 @@ def _check_tunable(task: Task, name: str) -> None:
 
 
 def _finished(
-    job: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], say: Say
+    learner: Learner, state: State, data: Examples, train: Array, validation: tuple[Array, Array], log: Say
 ) -> Fitted:
-    """Measure the kept weights on the test set, and choose a detector's thresholds. It was trained on the rows `train`."""
+    """Evaluate the kept weights on the test set, and choose a detector's thresholds. `train` has the training examples' indices."""
     from edgetrain.tasks.tuning import round_to_half
 
-    is_detector, min_score, doubt_score = job.spec.kind == "detection", MIN_SCORE, None
+    is_detector, min_score, doubt_score = learner.spec.kind == "detection", MIN_SCORE, None
     if is_detector:  # devices and browsers download its file
-        round_to_half(job.tuned)
-    tested = job.measured(TEST, data.test_x, data.test_y)
-    say(f"kept epoch={state.best} {pairs(tested)}")
+        round_to_half(learner.tuned)
+    tested = learner.measured(TEST, data.test_x, data.test_y)
+    log(f"kept epoch={state.best} {pairs(tested)}")
     metrics = {name.removeprefix(f"{TEST}_"): value for name, value in tested.items()}
     if is_detector:
-        metrics |= constant_metrics(data.test_y, job.spec.labels)
-        min_score, doubt_score = thresholds_for(job.spec, job.answers(validation[0]), validation[1]) or (
+        metrics |= constant_metrics(data.test_y, learner.spec.labels)
+        min_score, doubt_score = thresholds_for(learner.spec, learner.answers(validation[0]), validation[1]) or (
             min_score,
             None,
         )
-        say(f"score threshold {min_score:g}")
+        log(f"score threshold {min_score:g}")
     metrics |= {**state.history[state.best - 1], "epochs": float(state.epoch)}
-    licences = licence_files(job.model)
+    licences = licence_files(learner.model)
     quality: Quality | Assessment
     if is_detector:
-        quality = _quality(job, data, train, min_score, is_chosen=doubt_score is not None)
+        quality = _quality(learner, data, train, min_score, is_chosen=doubt_score is not None)
     else:
-        quality = assess_answers(job.spec, metrics, data.test_y, job.answers(data.test_x), job.counted(data.test_x))
-    return Fitted(job.without_optimiser(), job.spec, metrics, state.history, min_score, licences, doubt_score, quality)
-
-
-def _quality(job: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool) -> Quality:
-    """Return what a detector's threshold gives on the test set, and on some of the rows `train`, without random changes."""
-
-    def findings(x: Array, y: Array) -> Findings:
-        return findings_in(detections_in(job.spec, job.answers(x)), y, job.spec.labels, min_score)
-
-    rows = np.sort(train)[spread_rows(len(train))]
-    return Quality(
-        task=job.spec.task,
-        model=job.spec.model,
-        min_score=min_score,
-        chosen_on="validation" if is_chosen else "nothing",
-        test=findings(data.test_x, data.test_y),
-        training=findings(data.x[rows], data.y[rows]),
+        quality = assess_answers(
+            learner.spec, metrics, data.test_y, learner.answers(data.test_x), learner.counted(data.test_x)
+        )
+    return Fitted(
+        learner.without_optimiser(), learner.spec, metrics, state.history, min_score, licences, doubt_score, quality
     )
 
 
-def split(examples: int, wanted: Hyperparameters) -> tuple[Any, Any]:
+def _quality(learner: Learner, data: Examples, train: Array, min_score: float, *, is_chosen: bool) -> Quality:
+    """Measure a detector at `min_score` on the test set, and on a sample of the training rows `train` without augmentation.
+
+    `is_chosen` is whether that threshold was chosen on the validation set.
+    """
+
+    def measure(x: Array, y: Array) -> Findings:
+        return findings_in(detections_in(learner.spec, learner.answers(x)), y, learner.spec.labels, min_score)
+
+    rows = np.sort(train)[spread_rows(len(train))]
+    return Quality(
+        task=learner.spec.task,
+        model=learner.spec.model,
+        min_score=min_score,
+        chosen_on="validation" if is_chosen else "nothing",
+        test=measure(data.test_x, data.test_y),
+        training=measure(data.x[rows], data.y[rows]),
+    )
+
+
+def split(examples: int, hyperparameters: Hyperparameters) -> tuple[Any, Any]:
     """Return the row numbers for training, and those for validation. A single example is used for both."""
-    order = np.random.default_rng(wanted.seed).permutation(examples)
-    held_out = min(max(1, round(wanted.validation_share * examples)), max(1, examples - 1))
+    order = np.random.default_rng(hyperparameters.seed).permutation(examples)
+    held_out = min(max(1, round(hyperparameters.validation_share * examples)), max(1, examples - 1))
     return (order[held_out:] if examples > 1 else order), order[:held_out]
 
 
 def more_often(rows: Array, corrected: Sequence[int]) -> Array:
-    """Return the rows, with those of `corrected` repeated until they reach their fraction of an epoch."""
-    few = rows[np.isin(rows, corrected)]
-    if not len(few):
+    """Return the row indices, with those in `corrected` repeated until they make up `CORRECTED_SHARE` of an epoch."""
+    corrected_rows = rows[np.isin(rows, corrected)]
+    if not len(corrected_rows):
         return rows
-    others = len(rows) - len(few)
-    times = math.ceil(CORRECTED_SHARE / (1 - CORRECTED_SHARE) * others / len(few))
-    return np.concatenate([rows, *[few] * (times - 1)])
+    others = len(rows) - len(corrected_rows)
+    times = math.ceil(CORRECTED_SHARE / (1 - CORRECTED_SHARE) * others / len(corrected_rows))
+    return np.concatenate([rows, *[corrected_rows] * (times - 1)])
 
 
 def pairs(metrics: Mapping[str, float]) -> str:

@@ -1,4 +1,4 @@
-"""A task's Keras model with its optimiser: trains an epoch, measures, and has the state that a checkpoint keeps."""
+"""A task's Keras model with its optimiser: it trains an epoch, evaluates, and exports the state for a checkpoint."""
 
 import math
 from collections.abc import Callable, Iterator, Mapping
@@ -27,16 +27,17 @@ from training_jobs.hyperparameters import Hyperparameters
 WARM_UP_STEPS: Final = 100
 #: Examples whose losses are measured in one call. A call of a detector's loss runs some thousand operators, however small its batch is.
 LOSSES_AT_ONCE: Final = 128
-#: The last epochs have no mosaics, so that training ends on images like those that the model will see: one in this many.
+#: The last epochs have no mosaics, so that training ends on realistic images. They are `epochs` divided by this number.
 PLAIN_EPOCHS: Final = 10
 
 Array = npt.NDArray[Any]
 
 
 class Learner:
-    """The model with its optimiser, and the training examples `x` and `y`, of which an epoch has these `rows`.
+    """A task's model with its optimiser, and the examples `x` and `y`. An epoch trains on those with the indices `rows`.
 
-    If the model begins with frozen layers, only the rest of it is called in a step. Without `views` their output is computed once.
+    If the model begins with frozen layers, a step runs only the rest of it. Unless `views` asks for new augmentations in each epoch, the
+    frozen layers' output is computed once and cached.
     """
 
     def __init__(
@@ -46,7 +47,7 @@ class Learner:
         x: Array,
         y: Array,
         rows: Array,
-        wanted: Hyperparameters,
+        hyperparameters: Hyperparameters,
         sample_weight: Array | None = None,
     ) -> None:
         import keras
@@ -61,51 +62,53 @@ class Learner:
         devices = gpus()
         strategy = tf.distribute.MirroredStrategy(devices) if len(devices) > 1 else tf.distribute.get_strategy()
         replicas = strategy.num_replicas_in_sync
-        self._size, self._x, self._y, self._wanted, self._rows = wanted.batch_size * replicas, x, y, wanted, rows
-        steps = wanted.epochs * -(-len(rows) // self._size)
+        self._batch_size = hyperparameters.batch_size * replicas
+        self._x, self._y, self._hyperparameters, self._rows = x, y, hyperparameters, rows
+        steps = hyperparameters.epochs * -(-len(rows) // self._batch_size)
         warm_up = min(WARM_UP_STEPS, steps // 10)
-        highest = wanted.learning_rate * replicas
+        peak_rate = hyperparameters.learning_rate * replicas
         rate = keras.optimizers.schedules.CosineDecay(
-            highest / (warm_up + 1), steps - warm_up, warmup_target=highest, warmup_steps=warm_up
+            peak_rate / (warm_up + 1), steps - warm_up, warmup_target=peak_rate, warmup_steps=warm_up
         )
 
         def loss(labels: Any, answers: Any) -> Any:
             """Compute the loss of a batch. The losses need its size; if Keras does not know it, it is one device's batch."""
-            size = answers.shape[0] or wanted.batch_size
+            size = answers.shape[0] or hyperparameters.batch_size
             shape = self.model.output_shape[1:]  # Keras drops the axis of a single column
             return self._loss.each(
                 tf.ensure_shape(labels, [size, *labels.shape[1:]]), tf.reshape(answers, [size, *shape]), self._steps
             )
 
-        def on_every_device() -> Any:
+        def build_mirrored() -> Any:
             with strategy.scope():
                 return built_model(task, name)
 
-        built = seeded(on_every_device, wanted.seed)
+        built = seeded(build_mirrored, hyperparameters.seed)
         task = self.task = built.task
         self.model = built.ready
         self._loss = self.model.loss
         #: The variables of pretrained layers that learn.
-        self.tuned = unfreeze(self.model) if wanted.tune_backbone else []
+        self.tuned = unfreeze(self.model) if hyperparameters.tune_backbone else []
         with strategy.scope():
             self.spec, halves = program_spec(task, name, self.model)
             self._head = self.model if halves is None else halves.head
-            muon = wanted.optimizer == "muon"
+            muon = hyperparameters.optimizer == "muon"
             self._head.compile(Optimizer(rate, self.tuned, muon=muon, global_clipnorm=task.client.clip_norm), loss)
             self._head.optimizer.build(self._head.trainable_variables)
         #: The steps of an example if each has its own weight or mask, which Keras applies.
         self._steps = self.spec.steps if self.spec.weighted else ()
         self._weights = self.weights_of(y, sample_weight)
         # One image is enough work for a call, and fills a batch of any size without a remainder.
-        called = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
-        front: Any = None if halves is None else _interpreters(halves.front, called)
-        self._trained, self._measured = Features(front, called, limits.JOB_FEATURES_BYTES), Features(front, called)
+        front_spec = self.spec.model_copy(update={"program_batch": 1}) if self.spec.kind == "detection" else self.spec
+        front: Any = None if halves is None else _interpreters(halves.front, front_spec)
+        self._training_features = Features(front, front_spec, limits.JOB_FEATURES_BYTES)
+        self._evaluation_features = Features(front, front_spec)
         self._infer = tf.function(partial(self._head, training=False))
         #: The features and the labels of all fixed views of the training examples.
         self._fixed: tuple[Seen, Array] | None = None
 
     def begin_with(self, base: Mapping[str, Array]) -> None:
-        """Load the weights of another training."""
+        """Load initial weights from an earlier training, by their names in the training program. An empty `base` changes nothing."""
         if not base:
             return
         from edgetrain.tasks.compiler.variables import program_variables
@@ -124,16 +127,17 @@ class Learner:
             variables[name].assign(base[name])
 
     def epoch(self, number: int) -> float:
-        """Train on all examples once; return the mean loss."""
+        """Train for one epoch, and return the mean loss. `number` counts from 0, and seeds the shuffling and the augmentation."""
         with self._batches(number) as batches:
             return float(self._head.fit(batches, verbose=0, shuffle=False).history["loss"][-1])
 
     def _batches(self, epoch: int) -> AbstractContextManager[Any]:
+        """Return a context manager that yields an epoch's shuffled batches as a `tf.data` data set."""
         from training_jobs.batches import computed, gathered, order_of
 
-        rng = np.random.default_rng([self._wanted.seed, epoch])
-        order, weights = order_of(self._rows, self._size, rng), [] if self._weights is None else [self._weights]
-        if self.spec.kind == "detection" and (self._wanted.views or self.spec.features is None):
+        rng = np.random.default_rng([self._hyperparameters.seed, epoch])
+        order, weights = order_of(self._rows, self._batch_size, rng), [] if self._weights is None else [self._weights]
+        if self.spec.kind == "detection" and (self._hyperparameters.views or self.spec.features is None):
             return computed(len(order), self._new_views(order, epoch))
         if self.spec.features is None:
             return nullcontext(gathered(order, self._x, self._y, *weights))
@@ -142,28 +146,29 @@ class Learner:
         return computed(len(order), lambda at: (seen(order[at]), *(each[order[at]] for each in (labels, *weights))))
 
     def _new_views(self, order: Array, epoch: int) -> Callable[[int], tuple[Array, Array]]:
-        """Return a function that computes a batch of `order` from new views. Mosaics never show a validation image."""
-        wanted = self._wanted
-        has_mosaics = wanted.views and epoch < wanted.epochs - wanted.epochs // PLAIN_EPOCHS
-        strength, partners = STRONG if wanted.views else GENTLE, self._rows if has_mosaics else ()
-        views = Views(self._x, self._y, strength, wanted.mirror, partners)
+        """Return a function that makes batch n of `order` from newly augmented images. Mosaics never include a validation image."""
+        hyperparameters = self._hyperparameters
+        has_mosaics = hyperparameters.views and epoch < hyperparameters.epochs - hyperparameters.epochs // PLAIN_EPOCHS
+        strength = STRONG if hyperparameters.views else GENTLE
+        partners = self._rows if has_mosaics else ()
+        views = Views(self._x, self._y, strength, hyperparameters.mirror, partners)
 
-        def batch_of(number: int) -> tuple[Array, Array]:
-            rng = np.random.default_rng([wanted.seed, epoch, 1 + number])
+        def make_batch(number: int) -> tuple[Array, Array]:
+            rng = np.random.default_rng([hyperparameters.seed, epoch, 1 + number])
             pictures, objects = stacked([views.of(row, rng) for row in order[number]])
-            return self._trained.uncached(pictures), objects
+            return self._training_features.uncached(pictures), objects
 
-        return batch_of
+        return make_batch
 
     def _fixed_views(self) -> tuple[Seen, Array]:
-        """Return the cached features and the labels of one view of all examples after the other."""
+        """Return the cached features and labels of the fixed views: all examples, followed by each augmented copy of them."""
         from training_jobs.batches import with_views
 
         if self._fixed is None:
             is_detector = self.spec.kind == "detection"
-            x, y = with_views(self._x, self._y, self._wanted.seed) if is_detector else (self._x, self._y)
-            mirror = self._wanted.mirror and is_detector
-            self._fixed = self._trained.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
+            x, y = with_views(self._x, self._y, self._hyperparameters.seed) if is_detector else (self._x, self._y)
+            mirror = self._hyperparameters.mirror and is_detector
+            self._fixed = self._training_features.of(x, mirrored=mirror), with_mirrored(y) if mirror else y
         return self._fixed
 
     def weights_of(self, y: Array, sample_weight: Array | None) -> Array | None:
@@ -172,8 +177,8 @@ class Learner:
         return weighting_of(y, self._steps, None, spec.class_weight, sample_weight).weights if spec.weighted else None
 
     def measured(self, part: str, x: Array, y: Array, weights: Array | None = None) -> dict[str, float]:
-        """Return the loss and the task's metrics on a part of the data. `weights` are those of the labels in the loss."""
-        size = self._wanted.batch_size
+        """Return the loss and the task's metrics on `x` and `y`, prefixed with `part`. `weights` are those of the labels in the loss."""
+        size = self._hyperparameters.batch_size
         answers, filled = self.answers(x), _filled(len(x), size)
         step = size * max(1, LOSSES_AT_ONCE // size)
         parts = [filled[begin : begin + step] for begin in range(0, len(filled), step)]
@@ -185,8 +190,8 @@ class Learner:
         return {f"{part}_{name}": value for name, value in scores.items()}
 
     def answers(self, x: Array) -> Array:
-        """Return the model's answers."""
-        seen, size = self._measured.of(x), self._wanted.batch_size
+        """Return the model's outputs for `x` in inference mode."""
+        seen, size = self._evaluation_features.of(x), self._hyperparameters.batch_size
         batches = (seen(rows).astype(np.float32) for rows in _filled(len(x), size).reshape(-1, size))
         with _unfused():
             return np.concatenate([np.asarray(self._infer(batch)) for batch in batches])[: len(x)]
@@ -209,11 +214,11 @@ class Learner:
         }
 
     def tensors(self) -> dict[str, Array]:
-        """Return everything that a step changes."""
+        """Return everything that a training step changes, by variable path: the weights and the optimiser's state."""
         return {variable.path: np.asarray(variable.numpy()) for variable in self._variables()}
 
     def restore(self, tensors: Mapping[str, Array]) -> None:
-        """Restore the result of `tensors`."""
+        """Set the weights and the optimiser's state to those from `export_state`."""
         for variable in self._variables():
             variable.assign(tensors[variable.path])
 
@@ -221,12 +226,12 @@ class Learner:
         """Return a model without the optimiser, which can be loaded anywhere: a saved optimiser would include our own loss."""
         from edgetrain.tasks.copies import with_weights
 
-        alone = type(self.model).from_config(self.model.get_config())
-        if not alone.built:  # since Keras 3.16 the caller has to do this
-            alone.build(self.model.input_shape)
-        with_weights(alone, self.model)
-        alone.loss, alone.own_metrics = self._loss, self.model.own_metrics
-        return alone
+        copy = type(self.model).from_config(self.model.get_config())
+        if not copy.built:  # since Keras 3.16 the caller has to do this
+            copy.build(self.model.input_shape)
+        with_weights(copy, self.model)
+        copy.loss, copy.own_metrics = self._loss, self.model.own_metrics
+        return copy
 
     def _variables(self) -> list[Any]:
         return [*self._head.variables, *self._head.optimizer.variables]
@@ -250,12 +255,12 @@ def _mean(values: Array, counted: Array | None) -> float:
 
 
 def _filled(examples: int, size: int) -> Array:
-    """Return all rows, and the first ones again until the last batch is complete, as the losses need it."""
+    """Return the indices of all examples, followed by the first ones again until the last batch of `size` is full."""
     return np.arange(-(-examples // size) * size) % examples
 
 
 def _interpreters(front: Any, spec: TaskSpec) -> Any:
-    """Return LiteRT with a model's frozen layers, which it computes several times as fast as TensorFlow."""
+    """Export a model's frozen first layers and load them into LiteRT, which runs them several times as fast as TensorFlow."""
     from edgetrain.tasks.compiler.exporting import export_front
 
     return load(export_front(front, spec), usable_cores())

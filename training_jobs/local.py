@@ -33,7 +33,7 @@ TAIL_CHARACTERS: Final = 1000
 
 @dataclass(frozen=True)
 class CentralResult:
-    """`metrics` on the task's test set (`accuracy`, `loss`, ...); `folder` contains the model."""
+    """The result of a central training: `metrics` on the test set (`accuracy`, `loss`, ...), and the `folder` with the model."""
 
     metrics: dict[str, float]
     folder: Path
@@ -60,11 +60,12 @@ def train_locally(
 
     `task` is its name, or the path of its file. The data are those of `source`, whose notes go to `progress` too, or else the task's own.
     `folder` becomes the job's base folder; the input and output of an earlier job in it are removed first.
+    The other arguments are `Hyperparameters`; None leaves the default.
 
     Raises:
         TaskNotFound, TaskInvalid, UsageError: the task, or its model, is unknown, or its file is wrong.
         DataFileInvalid: the source's files do not have the expected layout.
-        TrainingJobFailed: the job failed; the sentence is its own reason.
+        TrainingJobFailed: the job failed; the message has the reason that it reported.
     """
     chosen = get_task(task)
     chosen_model(chosen, model)
@@ -94,7 +95,7 @@ def train_locally(
 
 
 def _lay_out(folders: JobFolders, task: Task, source: ClientSource | None, hyperparameters: dict[str, str]) -> None:
-    """Write the job's input."""
+    """Delete an earlier job's output, and write this job's channels and configuration files."""
     shutil.rmtree(folders.model, ignore_errors=True)
     shutil.rmtree(folders.checkpoints, ignore_errors=True)
     folders.failure.unlink(missing_ok=True)

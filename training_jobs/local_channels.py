@@ -43,6 +43,7 @@ def write_channels(folders: JobFolders, task: Task, source: ClientSource | None)
 
 
 def _own_parts(task: Task) -> list[ClientPart]:
+    """Return the training and test examples that the task itself provides."""
     data = load_examples(task)
     return [
         ClientPart(task.name, False, data.x, data.y, sample_weight=data.sample_weight),
@@ -51,7 +52,7 @@ def _own_parts(task: Task) -> list[ClientPart]:
 
 
 class _Channel:
-    """The folder of a channel: a safetensors file for each part, or the parts' images with one COCO file."""
+    """Writes the folder of a channel: a safetensors file for each part, or the parts' images with one COCO file."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -72,10 +73,11 @@ class _Channel:
             name = f"{self._pictures}.{'png' if media_type(body) == PNG else 'jpg'}"
             (self._folder / PICTURES / name).write_bytes(body)
             self._images.add({**picture.entry, "file_name": name, "original_name": picture.entry["file_name"]})
-            for thing in picture.objects:
-                self._annotations.add(thing)
+            for annotation in picture.objects:
+                self._annotations.add(annotation)
 
     def finish(self, labels: tuple[str, ...]) -> None:
+        """Write the COCO file, if images were added."""
         if not self._pictures:
             return
         self._images.close()

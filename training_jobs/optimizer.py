@@ -24,35 +24,35 @@ class Optimizer(keras.optimizers.Adam):  # type: ignore[misc]
     def __init__(self, learning_rate: Any, pretrained: Collection[Any], *, muon: bool = False, **settings: Any) -> None:
         super().__init__(learning_rate, name="tuning_adam", **settings)  # checkpoints have the name
         self._pretrained, self._muon = {variable_key(self, variable) for variable in pretrained}, muon
-        self._places: dict[Any, int] = {}
+        self._muon_indices: dict[Any, int] = {}
 
     def build(self, variables: Sequence[Any]) -> None:
-        """Create the moments."""
+        """Create Adam's moments, and a momentum for each variable that Muon updates."""
         if self.built:
             return
         super().build(variables)
         matrices = [variable for variable in variables if self._muon and orthogonal.matrix_shape(variable.shape)]
-        self._places = {variable_key(self, variable): place for place, variable in enumerate(matrices)}
-        self._of_matrices = [self.add_variable_from_reference(variable, "muon") for variable in matrices]
+        self._muon_indices = {variable_key(self, variable): place for place, variable in enumerate(matrices)}
+        self._muon_momenta = [self.add_variable_from_reference(variable, "muon") for variable in matrices]
 
     def update_step(self, gradient: Any, variable: Any, learning_rate: Any) -> None:
-        """Update one variable."""
+        """Update one variable with Adam, or with Muon's orthogonalised Nesterov momentum."""
         key = variable_key(self, variable)
         rate = learning_rate * (RATE_SHARE if key in self._pretrained else 1.0)
-        if key not in self._places:
+        if key not in self._muon_indices:
             super().update_step(gradient, variable, rate)
             return
-        gradient, momentum = tf.convert_to_tensor(gradient), self._of_matrices[self._places[key]]
-        following = self.beta_1 * tf.convert_to_tensor(momentum) + (1 - self.beta_1) * gradient
-        self.assign(momentum, following)
-        ahead = tf.reshape(
-            self.beta_1 * following + (1 - self.beta_1) * gradient, orthogonal.matrix_shape(variable.shape)
+        gradient, momentum = tf.convert_to_tensor(gradient), self._muon_momenta[self._muon_indices[key]]
+        new_momentum = self.beta_1 * tf.convert_to_tensor(momentum) + (1 - self.beta_1) * gradient
+        self.assign(momentum, new_momentum)
+        nesterov = tf.reshape(
+            self.beta_1 * new_momentum + (1 - self.beta_1) * gradient, orthogonal.matrix_shape(variable.shape)
         )
-        self.assign_sub(variable, tf.cast(rate, variable.dtype) * tf.reshape(direction(ahead), variable.shape))
+        self.assign_sub(variable, tf.cast(rate, variable.dtype) * tf.reshape(direction(nesterov), variable.shape))
 
 
 def direction(momentum: Any) -> Any:
-    """Compute `edgetrain.federated.orthogonal.direction` in TensorFlow."""
+    """Orthogonalise a momentum matrix by Newton-Schulz iterations, and scale it, as `edgetrain.federated.orthogonal` does in NumPy."""
     rows, columns = momentum.shape
     if rows > columns:
         return tf.transpose(direction(tf.transpose(momentum)))

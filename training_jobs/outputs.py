@@ -31,11 +31,12 @@ FROZEN_GRAPH: Final = "frozen_inference_graph.pb"
 
 
 def save(
-    folders: JobFolders, fitted: Fitted, hyperparameters: dict[str, Any], examples: Array, say: Callable[[str], None]
+    folders: JobFolders, fitted: Fitted, hyperparameters: dict[str, Any], examples: Array, log: Callable[[str], None]
 ) -> TrainedModel:
-    """Write all files, the list last. A detector's self-test uses one of `examples`, which must not be training data.
+    """Write the model's files, and then the manifest that lists them.
 
-    A model with layers that a federation's clients cannot train is saved without a training program, and `say` reports this.
+    A detector's self-test uses one of `examples`, which must not be training data.
+    A model with layers that a federation's clients cannot train is saved without a training program, and `log` reports this.
     """
     with quiet():
         from edgetrain.tasks.compiler import variables
@@ -44,7 +45,7 @@ def save(
         folder.mkdir(parents=True, exist_ok=True)
         (folder / keys.WEIGHTS_FILE).write_bytes(weights.encode(variables.program_weights(fitted.model)))
         (folder / keys.SPEC_FILE).write_bytes(_json(spec))
-        write_forms(folder, fitted, say)
+        write_forms(folder, fitted, log)
     golden = _golden(folder, examples) if spec.kind == "detection" else None
     files = sorted(path for path in folder.rglob("*") if path.is_file() and path.name != keys.MANIFEST_FILE)
     trained = TrainedModel(
@@ -69,8 +70,8 @@ def save(
     return trained
 
 
-def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> None:
-    """Write the model in the formats for serving, training and opening it."""
+def write_forms(folder: Path, fitted: Fitted, log: Callable[[str], None]) -> None:
+    """Write the model as `model.tflite` with its self-test, a training program, a frozen graph, a Keras file and a SavedModel."""
     from edgetrain.tasks.compiler import exporting
     from edgetrain.tasks.compiler.freezing import freeze
     from edgetrain.tasks.compiler.frozen_prefix import halves_of
@@ -89,7 +90,7 @@ def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> Non
         learner = model if halves is None else halves.head
         bodies[keys.PROGRAM_FILE] = exporting.export_program(learner, spec, front=halves and halves.front)
     except LayerNotSupported as error:
-        say(f"no training program: {error}")
+        log(f"no training program: {error}")
     for name, body in bodies.items():
         (folder / name).write_bytes(body)
     whole = with_ending(model, model.loss.ending)
@@ -99,7 +100,7 @@ def write_forms(folder: Path, fitted: Fitted, say: Callable[[str], None]) -> Non
 
 
 def _golden(folder: Path, pictures: Array) -> GoldenTest | None:
-    """Return a test image for devices, chosen from the first ones; None if the detector has no certain detection in any of them."""
+    """Save the first image with a confident detection as the detector's test image, and return that test; None if there is none."""
     for picture in pictures[:LOOKED_AT]:
         (folder / keys.GOLDEN_FILE).write_bytes(to_jpeg(Image.fromarray(picture)))
         try:

@@ -28,17 +28,17 @@ class TimeLimit:
     """Counts the seconds of a job on all its instances; `seconds` is None if there is no limit."""
 
     def __init__(self, seconds: int | None, began: float) -> None:
-        self._seconds, self._began, self._before, self._longest = seconds, began, 0.0, 0.0
-        self._standing: Any = signal.SIG_DFL
+        self._seconds, self._began, self._used_earlier, self._longest_epoch = seconds, began, 0.0, 0.0
+        self._previous_handler: Any = signal.SIG_DFL
 
     @property
     def used(self) -> float:
         """Return the seconds used so far, including those on earlier instances."""
-        return self._before + time.time() - self._began
+        return self._used_earlier + time.time() - self._began
 
     def resume(self, used: float) -> None:
         """Set the seconds that the job had used when its previous instance was interrupted."""
-        self._before = used
+        self._used_earlier = used
 
     @contextmanager
     def epoch(self) -> Iterator[None]:
@@ -47,7 +47,7 @@ class TimeLimit:
         Raises:
             TimeIsUp: the epoch cannot be completed.
         """
-        began, self._standing = self.used, signal.signal(signal.SIGTERM, self._interrupt)
+        began, self._previous_handler = self.used, signal.signal(signal.SIGTERM, self._interrupt)
         left = threading.TIMEOUT_MAX if self._seconds is None else self._seconds - began
         timer = threading.Timer(left, _thread.interrupt_main, [signal.SIGTERM])  # which only calls a handler in Python
         try:
@@ -58,15 +58,16 @@ class TimeLimit:
                 timer.cancel()
                 timer.join()
         finally:
-            signal.signal(signal.SIGTERM, self._standing)
-        self._longest = max(self._longest, self.used - began)
+            signal.signal(signal.SIGTERM, self._previous_handler)
+        self._longest_epoch = max(self._longest_epoch, self.used - began)
 
     def has_room(self) -> bool:
-        """Return whether one more epoch fits."""
-        return self._seconds is None or self.used + SLACK * self._longest <= self._seconds
+        """Return whether one more epoch would end within the limit, judged by the longest one so far."""
+        return self._seconds is None or self.used + SLACK * self._longest_epoch <= self._seconds
 
     def _interrupt(self, number: int, _frame: FrameType | None) -> None:
+        """Handle SIGTERM: raise `TimeIsUp` near the limit, and otherwise pass the signal to the previous handler."""
         if self._seconds is not None and self.used >= LAST_PART * self._seconds:
             raise TimeIsUp
-        signal.signal(number, self._standing)
+        signal.signal(number, self._previous_handler)
         os.kill(os.getpid(), number)

@@ -34,11 +34,11 @@ class Answers:
 
     @property
     def labels(self) -> tuple[str, ...]:
-        """Return the names of the last axis of `values`. A task that names no classes has their numbers."""
+        """Return the names of the last axis of `values`, or its indices as text if the task has no labels."""
         return self.interface.labels or tuple(map(str, range(self.values.shape[-1])))
 
     def documents(self) -> list[dict[str, Any]]:
-        """Return a `InstancePrediction` for each instance."""
+        """Return each instance's answer as a JSON object in the form of `InstancePrediction`."""
         labels, kind = self.labels, self.interface.kind
         if self.detections is not None:
             return [{"objects": [_object(labels, one) for one in found]} for found in self.detections]
@@ -57,7 +57,7 @@ class Answers:
         ]
 
     def reply(self) -> dict[str, Any]:
-        """Return the `PredictionsReply`."""
+        """Return the body of the HTTP response, as a JSON object in the form of `PredictionsReply`."""
         return {
             "predictions": self.documents(),
             **({} if self.lines is None else {"lines": [*self.lines]}),
@@ -66,7 +66,7 @@ class Answers:
 
 
 def answers_in(interface: ModelInterface, documents: Sequence[Mapping[str, Any]], notes: Sequence[str] = ()) -> Answers:
-    """Return the answers that `Answers.documents` has described."""
+    """Convert the JSON objects from `Answers.to_documents` back into `Answers`."""
     if interface.kind == "detection":
         places = {label: at for at, label in enumerate(interface.labels)}
         found = tuple(
@@ -80,7 +80,7 @@ def answers_in(interface: ModelInterface, documents: Sequence[Mapping[str, Any]]
 
 
 def probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
-    """Return the probability of each class or label. A single logit z of classes is equivalent to 0 and z."""
+    """Apply a sigmoid for a multilabel task, and otherwise a softmax, for which a single logit z counts as the pair (0, z)."""
     wide = logits.astype(np.float64)
     if kind == "multilabel":
         return np.asarray(np.exp(-np.logaddexp(0, -wide)))
@@ -91,7 +91,7 @@ def probabilities(kind: Kind, logits: npt.NDArray[Any]) -> Float64:
 
 
 def with_both_classes(kind: Kind, given: npt.NDArray[Any]) -> Float64:
-    """Return a model's own probabilities. A single one of classes is that of the second."""
+    """Clip the probabilities that a model outputs to [0, 1]. A classifier's single probability p becomes (1 - p, p)."""
     wide = given.astype(np.float64).clip(0, 1)
     return np.concatenate([1 - wide, wide], -1) if kind == "classification" and wide.shape[-1] == 1 else wide
 

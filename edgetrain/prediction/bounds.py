@@ -22,18 +22,18 @@ ESCAPES: Final = re.compile(rb"\\.", re.DOTALL)
 
 
 def max_columns(interface: ModelInterface) -> int:
-    """Return how many columns a row may have."""
+    """Return how many columns a row may have: the model's, and a limited number of unused ones."""
     return len(interface.columns) + limits.PREDICTION_OTHER_COLUMNS
 
 
 def check_bytes(body: bytes) -> None:
-    """Check the size of a body."""
+    """Refuse a request body that has too many bytes."""
     if len(body) > limits.PREDICTION_BYTES:
         raise _too_large(f"the body has {len(body):,} bytes: expected at most {limits.PREDICTION_BYTES:,}")
 
 
 def check_count(interface: ModelInterface, count: int, what: str) -> None:
-    """Check the number of instances."""
+    """Refuse more instances than the model takes in one request. `what` is their plural noun in the message."""
     if count > interface.most_instances:
         raise _too_large(
             f"the body has {count:,} {what}: expected at most {interface.most_instances:,}; send them in several requests"
@@ -47,7 +47,7 @@ def check_lines(interface: ModelInterface, body: bytes) -> None:
 
 
 def check_nesting(text: str) -> None:
-    """Check the depth of lists and objects in JSON."""
+    """Refuse JSON text whose lists and objects are nested too deeply, without parsing it."""
     if text.count("[") + text.count("{") <= limits.PREDICTION_NESTING:
         return
     codes = np.frombuffer(ESCAPES.sub(b"", text.encode(errors="replace")), np.uint8)
@@ -60,7 +60,7 @@ def check_nesting(text: str) -> None:
 
 
 def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None:
-    """Check the number of instances in parsed JSON, and that of each row's columns."""
+    """Refuse parsed JSON with too many instances, or with a row that has too many columns."""
     are_arrays = interface.kind != "detection" and instances and isinstance(instances[0], list)
     check_count(interface, len(instances), "arrays" if are_arrays else taken_in_words(interface))
     for row, instance in enumerate(instances):
@@ -69,7 +69,7 @@ def check_instances(interface: ModelInterface, instances: Sequence[Any]) -> None
 
 
 def check_array(body: bytes) -> None:
-    """Refuse an `.npy` file whose header announces more than it has, and an archive, which may be compressed."""
+    """Refuse an `.npy` file whose header declares too large an array, and any other format, such as a compressed `.npz`."""
     file = io.BytesIO(body)
     try:
         is_first_version = np.lib.format.read_magic(file) == (1, 0)
@@ -84,7 +84,7 @@ def check_array(body: bytes) -> None:
 
 
 def check_pixels(images: Sequence[Any]) -> None:
-    """Check the pixels of several images together, by their headers. The decoder checks each of them."""
+    """Refuse images whose headers declare too many pixels in total. The limit for a single image is left to the decoder."""
     pixels = 0
     for row, body in enumerate(images if len(images) > 1 else ()):
         with as_input_invalid(f"the input, row {row}"):

@@ -1,4 +1,4 @@
-"""Convert an image into a model's example. Every entrance does it here."""
+"""Convert an image into a model's example. Endpoints, devices and commands all use this conversion."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -16,7 +16,7 @@ Array = npt.NDArray[Any]
 
 
 def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | Array") -> Array:
-    """Return the example that training would make of an image.
+    """Decode and resize an image into the model's input, as training does. An array is RGB, uint8 [height, width, 3].
 
     Raises:
         PictureInvalid: it is not an image, is damaged, or is too large.
@@ -36,14 +36,14 @@ def image_example(interface: ModelInterface, image: "bytes | Path | OwnImage | A
 
 
 class Photograph:
-    """The bytes of an image's file, which its owner trusts. It keeps its example, so that another thread can decode it beforehand."""
+    """The bytes of an image file that its owner trusts. The decoded example is cached, so another thread can prepare it in advance."""
 
     def __init__(self, body: bytes) -> None:
         self.body = body
         self._decoded: tuple[ModelInterface, Array] | None = None
 
     def example(self, interface: ModelInterface) -> Array:
-        """Return the result of `image_example`."""
+        """Return the image as the model's input, and decode it only once for the same `interface`."""
         from edgetrain.detection.pictures import OwnImage
 
         if self._decoded is None or self._decoded[0] is not interface:

@@ -1,4 +1,4 @@
-"""Describe what a version takes and answers. This module does not import NumPy."""
+"""Describe a version's interface: the input that it takes, and the form of its answers. This module does not import NumPy."""
 
 import json
 import math
@@ -16,7 +16,7 @@ PICTURE_RANK: Final = 3
 CHANNELS: Final = (1, 3)
 WHITE: Final = 255
 PICTURE: Final = {"data": "<a JPEG or PNG file as base64>"}
-#: The most bytes of a number in an answer, and of an answer's names of fields.
+#: Upper bounds on the JSON bytes of one number, and of an answer's field names.
 NUMBER_BYTES, FIELD_BYTES = 18, 48
 #: Bytes of a reply that are kept for its notes.
 NOTE_BYTES: Final = 100_000
@@ -30,7 +30,13 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
         return _of_detector(spec, spec.x.shape)
     table = spec.preprocessing.get(TABLE_COLUMNS)
     entries = [] if table is None else column_entries(table)
-    takes: Takes = "rows" if entries else "pictures" if _takes_pictures(spec) else "arrays"
+    takes: Takes
+    if entries:
+        takes = "rows"
+    elif _takes_pictures(spec):
+        takes = "pictures"
+    else:
+        takes = "arrays"
     labels = spec.labels or tuple(map(str, range(spec.y[0].size if spec.kind == "regression" else 0)))
     return ModelInterface(
         task=spec.task,
@@ -53,7 +59,9 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
 
 
 def served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
-    """Return the interface of a version that has been promoted. That of a trainer's is stored with its `model.onnx`; `get` reads a key.
+    """Return the interface of a promoted version.
+
+    If the task has its own trainer, the interface is read from the version's `onnx.json`. `get` returns the bytes stored at a key.
 
     Raises:
         DataInvalid: that record is missing or damaged.
@@ -66,7 +74,7 @@ def served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[
 
 
 def answer_fits(interface: ModelInterface) -> bool:
-    """Return whether a reply has room for one answer."""
+    """Return whether the answer for one instance fits within the size limit of a response."""
     return _fitting(interface.labels, interface.steps) > 0
 
 
@@ -76,13 +84,13 @@ def is_like_picture(shape: Sequence[int]) -> bool:
 
 
 def may_be_from_class_folders(spec: TaskSpec) -> bool:
-    """Return whether class folders can train a task that does not state the range of its inputs."""
+    """Return whether a task could be trained on a folder of images for each class: it classifies images, and has no `x_range`."""
     is_classifier = spec.kind == "classification" and not spec.steps
     return is_classifier and is_like_picture(spec.x.shape) and X_RANGE not in spec.preprocessing
 
 
 def _find_ink(spec: TaskSpec) -> tuple[float, float] | None:
-    """Return the numbers of paper and of ink of the task `digits`, whose characters fill their square. Other tasks have margins."""
+    """Return the pixel values of paper and ink for the task `digits`. Other tasks get None: their characters have margins."""
     known = spec.preprocessing
     return (
         (known["background"], known["ink"]) if spec.task == "digits" and {"background", "ink"} <= known.keys() else None
@@ -136,7 +144,7 @@ def _example(entry: Mapping[str, Any]) -> str | float | None:
 
 
 def _fitting(labels: Sequence[str], steps: Sequence[int]) -> int:
-    """Return how many answers fit into a reply."""
+    """Return how many instances' answers fit within the size limit of a response, in the worst case."""
     names = [len(json.dumps(label)) + 2 for label in labels]
     step = NUMBER_BYTES * len(names) + (max(names, default=0) if steps else sum(names))
     return (limits.PREDICTION_BYTES - NOTE_BYTES) // (FIELD_BYTES + sum(names) + math.prod(steps) * step)

@@ -1,4 +1,4 @@
-"""Make the `self_test.json` of a version. It takes only the frozen model, and none of the predictor's readers."""
+"""Make a version's `self_test.json` from a made-up input. This needs only the model, not the predictor's input readers."""
 
 import math
 from collections.abc import Sequence
@@ -13,19 +13,19 @@ from edgetrain.errors import DataInvalid, ModelDiverged
 from edgetrain.prediction.onnx_model import OnnxModel
 from edgetrain.runtime.frozen_model import LOGITS, Array, FrozenModel
 
-#: The numbers of a test's input, and the most of its answer. It is a prime, so that the rows of an image differ.
+#: How many numbers of its input, and of its answer, a test stores at most. The input is tiled; a prime makes an image's rows differ.
 NUMBERS: Final = 251
-#: The share of an answer's largest number by which machines may differ, and the least tolerance.
+#: The fraction of an answer's largest number by which machines may differ, and the smallest absolute tolerance.
 SHARE, LEAST = 0.01, 1e-3
-#: A task's range of inputs is used in full unless it is wider.
+#: A made-up input spans the task's whole input range, unless that range is wider than this.
 WIDEST: Final = 1e6
 
 
 def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | None:
-    """Return the `self_test.json` of a `model.tflite`. Its input is made up, so it says nothing about any client's data.
+    """Return the `self_test.json` of a `model.tflite`. Its input is made up, so it reveals nothing about any client's data.
 
-    `share` is its tolerance, relative to the answer's largest number.
-    None: the model has no finite answer to any of the inputs. It will then fail `load_tested`, too.
+    `share` is the tolerance, as a fraction of the answer's largest absolute value. The result is None if the model has no finite answer to
+    any made-up input; it will then fail `load_tested`, too.
 
     Raises:
         ProgramInvalid: it is not a model.
@@ -39,7 +39,14 @@ def self_test_of(model: bytes, spec: TaskSpec, share: float = SHARE) -> bytes | 
 
 
 def self_test_with(found: tuple[Array, Array], output: str, size: int, share: float = SHARE) -> bytes:
-    """Return the `self_test.json` for what `first_answer` has found. An example has `size` numbers."""
+    """Return the bytes of a `self_test.json`.
+
+    Args:
+        found: the input and the answer from `find_finite_answer`.
+        output: the name of the model's output that gave the answer.
+        size: how many numbers an example has.
+        share: the tolerance, as a fraction of the answer's largest absolute value.
+    """
     numbers, answer = found
     every = math.ceil(len(answer) / NUMBERS)
     test = SelfTest(
@@ -55,11 +62,11 @@ def self_test_with(found: tuple[Array, Array], output: str, size: int, share: fl
 def first_answer(
     model: FrozenModel | OnnxModel, output: str, bounds: Sequence[float] | None
 ) -> tuple[Array, Array] | None:
-    """Return the first of some made-up inputs to which a model has a finite answer, and that answer."""
+    """Try made-up inputs within `bounds` (low, high); return the first for which `output` is finite, with that output, or None."""
     low, high = bounds or (-math.inf, math.inf)
-    shares = (np.arange(NUMBERS) * 97 % NUMBERS + 1) / 256
-    spread = [low + (high - low) * shares] if high - low <= WIDEST else []
-    for made_up in (*spread, shares, np.ones(NUMBERS), np.zeros(NUMBERS)):
+    fractions = (np.arange(NUMBERS) * 97 % NUMBERS + 1) / 256
+    spread = [low + (high - low) * fractions] if high - low <= WIDEST else []
+    for made_up in (*spread, fractions, np.ones(NUMBERS), np.zeros(NUMBERS)):
         numbers = made_up.clip(low, high).astype(np.float32)
         try:
             answer = model.run(np.resize(numbers, model.shape), output).ravel()

@@ -33,10 +33,10 @@ class OnnxDetector(OnnxModel):
         labels: tuple[str, ...],
         min_score: float,
     ) -> None:
-        """Load a graph as `OnnxModel` does. `min_score` is the default threshold.
+        """Load a detector's ONNX graph. `min_score` is the default score threshold; the other arguments are those of `OnnxModel`.
 
         Raises:
-            ProgramInvalid: its outputs have none of the known names, or see `OnnxModel`.
+            ProgramInvalid: it cannot be loaded, does not take such images, or its outputs have none of the known names.
         """
         super().__init__(model, threads, shape=shape, image=image)
         if (box_format := find_format(self.outputs)) is None:
@@ -55,11 +55,11 @@ class OnnxDetector(OnnxModel):
             from edgetrain.detection.pictures import resize  # imports Pillow, which takes time
 
             rgb = resize(rgb, *self._size[:2])
-        least = self.min_score if min_score is None else min_score
-        return select_detections(self.find_candidates(rgb), least, max_detections or limits.MAX_DETECTIONS)
+        threshold = self.min_score if min_score is None else min_score
+        return select_detections(self.find_candidates(rgb), threshold, max_detections or limits.MAX_DETECTIONS)
 
     def find_candidates(self, example: Array) -> Candidates:
-        """Return all boxes that the graph has for an example.
+        """Return all boxes that the graph outputs for an example, before the score threshold and our non-maximum suppression.
 
         Raises:
             ProgramInvalid: the graph fails, or its outputs do not fit their format or the labels.
@@ -75,7 +75,10 @@ class OnnxDetector(OnnxModel):
             raise ProgramInvalid(f"the outputs of {keys.ONNX_FILE} have {error}") from error
 
     def run(self, example: Array, output: str) -> Array:
-        """Return numbers for a self-test. Of final detections only the best score is the same on all machines: their order is not."""
+        """Return the numbers that a self-test compares, in a form that is the same on all machines.
+
+        If the graph outputs final detections, this is only the best score, because their order varies.
+        """
         candidates = self.find_candidates(example)
         if self._format == "transformers":
             return np.sort(super().run(example, output).ravel())

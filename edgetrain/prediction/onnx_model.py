@@ -17,9 +17,9 @@ TYPES: Final = {
     f"tensor({name})": np.dtype({"float": "float32", "double": "float64"}.get(name, name))
     for name in ("float", "double", "float16", "int64", "int32", "int16", "int8", "uint8", "bool")
 }
-#: Examples arrive as float32, which has all whole numbers below this one, and rounds others to it.
+#: Examples arrive as float32, which represents all integers below this one exactly.
 WHOLE_BELOW: Final = 2**24
-#: ONNX Runtime's level of fatal errors. Other messages may quote an input.
+#: ONNX Runtime's log level for fatal errors only. Other messages may quote an input.
 QUIET: Final = 4
 
 
@@ -98,6 +98,7 @@ class OnnxModel:
             raise ProgramInvalid(f"{keys.ONNX_FILE} fails: {_one_line(error)}") from error
 
     def _encode(self, example: Array) -> Array:
+        """Scale and arrange an example for the graph, and cast it to the input's type. Integer types accept only exact values."""
         if self._image is not None:
             mean, std = np.array(self._image.mean, np.float32), np.array(self._image.std, np.float32)
             scaled = (example.reshape(self.shape).astype(np.float32) / 255 - mean) / std
@@ -115,7 +116,10 @@ class OnnxModel:
 
 
 def _example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None) -> tuple[int, ...]:
-    """Return the shape of an example in a graph whose input has these `sides`. Open ones are names or None."""
+    """Return the shape of an example for a graph with the input shape `sides`, checked against `wanted` if that is given.
+
+    In `sides`, a dynamic axis is a name or None.
+    """
     takes, own = f"{keys.ONNX_FILE} takes {sides}", sides[1:]
     if not sides or (isinstance(sides[0], int) and sides[0] != 1):
         raise ProgramInvalid(
@@ -142,9 +146,10 @@ def _example_shape(sides: list[int | str | None], wanted: tuple[int, ...] | None
 def _find_image_layout(
     sides: list[int | str | None], dtype: np.dtype[Any], image: ImageInput, wanted: tuple[int, ...] | None
 ) -> tuple[tuple[int, ...], tuple[int, ...], bool]:
-    """Return the shape of an image, the shape in which a graph with these `sides` takes it, and whether its colours come first there.
+    """Return an image's shape, the shape in which the graph takes it, and whether that layout has the channels first.
 
-    If the graph leaves its sides open, PyTorch's order applies. torchvision's detectors take an image without a batch axis.
+    `sides` is the graph's input shape. If its dynamic axes allow both layouts, PyTorch's (channels first) is chosen. torchvision's
+    detectors take an image without a batch axis.
     """
     if dtype.kind != "f":
         raise ProgramInvalid(f"{keys.ONNX_FILE} takes {dtype}: expected floats, because the file has image_input")

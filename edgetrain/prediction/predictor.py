@@ -30,23 +30,24 @@ from edgetrain.text.remarks import Remarks
 
 Array = npt.NDArray[Any]
 Spec = TypeVar("Spec", bound=Contract)
-#: A file's bytes from anybody, a trusted file or its bytes, or uint8 [height, width, 3].
+#: An untrusted file's bytes, a trusted file or its bytes, or uint8 [height, width, 3].
 PictureLike = bytes | Path | Photograph | Array
 Inputs = Table | Array | Sequence[PictureLike]
-#: Numbers above this are more likely the cause of an answer that is not finite than the model is.
+#: If an input has a number above this, an answer that is not finite is blamed on the input, not on the model.
 HUGE: Final = 1e15
 
 
 class Predictor:
-    """A published version of any task. Not thread-safe.
+    """A loaded version of any task's model. Not thread-safe.
 
-    `detector` is set if it finds objects, and `form` if it takes rows. Other models answer with their `output`.
+    `detector` is set if the model finds objects, and `form` describes its columns if it takes rows. Except for a detector, `output` names
+    the model's output that has the answers.
     """
 
     def __init__(self, folder: Path, threads: int = 1, delegate: str | None = None) -> None:
         """Load `model.tflite`, with `detector.json` if the folder has it, or else with `task.json`; for a trainer, `model.onnx`.
 
-        For `delegate` see `FrozenModel`.
+        `delegate` is a LiteRT delegate that runs `model.tflite` on an accelerator.
 
         Raises:
             ProgramInvalid: a file is missing or invalid; the message names it.
@@ -87,9 +88,9 @@ class Predictor:
         max_detections: int | None = None,
         words: Words = in_request,
     ) -> Answers:
-        """Return the answers for a table's rows, an array of examples, or images. `min_score` and `max_detections` are a detector's.
+        """Return the answers for a table's rows, an array of examples, or images.
 
-        `words` are those for a reader's options in messages.
+        `min_score` and `max_detections` override a detector's defaults. `words` spells a table-reading option in error messages.
 
         Raises:
             InputInvalid: the model does not take such input, or an instance is invalid.
@@ -114,7 +115,7 @@ class Predictor:
         return 0 if self._onnx is None else self._onnx.largest_tensor
 
     def _answers(self, examples: "Encoded") -> Answers:
-        """Run the model on each example."""
+        """Run a model that is not a detector on each example, and convert its outputs into probabilities or predicted numbers."""
         interface, onnx, x = self.interface, self._onnx, examples.x
         outputs = []
         for row in range(len(x)):
@@ -134,8 +135,10 @@ class Predictor:
             values = raw.astype(np.float64)
         elif is_one_class:
             values = np.ones(raw.shape)
+        elif onnx and onnx.are_probabilities:
+            values = with_both_classes(interface.kind, raw)
         else:
-            values = (with_both_classes if onnx and onnx.are_probabilities else probabilities)(interface.kind, raw)
+            values = probabilities(interface.kind, raw)
         if interface.labels and values.shape[-1] != len(interface.labels):
             raise ProgramInvalid(f"the model answers with {raw.shape[-1]} numbers: expected {len(interface.labels)}")
         return Answers(interface, values)
@@ -170,7 +173,7 @@ class Examples:
 
 @dataclass(frozen=True)
 class Encoded:
-    """An input as the examples of a model, with the `notes` about it, and the `table` whose rows they are."""
+    """An input encoded as the model's examples `x`, with `notes` for the caller, and the `table` that it came from, if any."""
 
     x: Array | Examples
     notes: tuple[str, ...] = ()
@@ -182,13 +185,15 @@ class Encoded:
         return tuple(self.table.lines.tolist()) if self.table is not None and self.table.unit == "line" else None
 
     def row(self, at: int) -> str:
-        """Return an example's name for a message."""
+        """Return how a message refers to the example at an index: by its line or row in the table, or by that index."""
         table = self.table
         return f"the input, row {at}" if table is None else f"{table.where}, {table.unit} {table.lines[at]}"
 
 
 def encoded(interface: ModelInterface, form: Form | None, inputs: Inputs, words: Words) -> Encoded:
-    """Check an input, and encode it as training did. `words` are those for a reader's options in messages.
+    """Check an input, and encode it as training did.
+
+    `form` describes the task's columns, if it takes rows. `words` spells a table-reading option in error messages.
 
     Raises:
         InputInvalid: the model does not take such input, or an instance is invalid.

@@ -1,4 +1,4 @@
-"""What a version's `task.json` has to say about the data that it was trained on, so that it can read raw input alike."""
+"""Record in a version's `task.json` the form of its training data, so that raw input can be read in the same way."""
 
 from typing import Any
 
@@ -9,16 +9,16 @@ from edgetrain.tables.columns import Columns, Number
 
 
 def with_columns(spec: TaskSpec, index: DataIndex | None) -> dict[str, Any]:
-    """Return the task's `preprocessing` with the names of the data's columns."""
-    known, columns = dict(spec.preprocessing), () if index is None else index.columns
+    """Return a copy of the task's `preprocessing` with the names of the data set's input columns and label column, if known."""
+    preprocessing, columns = dict(spec.preprocessing), () if index is None else index.columns
     if columns and all(columns) and len(set(columns)) == len(columns):
-        known.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
-    if index is not None and TABLE_COLUMNS in known and "label_column" in index.source:
-        known[LABEL_COLUMN] = index.source["label_column"]
-    return known
+        preprocessing.setdefault(TABLE_COLUMNS, Columns(*map(Number, columns)).to_json())
+    if index is not None and TABLE_COLUMNS in preprocessing and "label_column" in index.source:
+        preprocessing[LABEL_COLUMN] = index.source["label_column"]
+    return preprocessing
 
 
 def mark_of_arrays(spec: TaskSpec, index: DataIndex | None) -> dict[str, bool]:
-    """Return an entry for `preprocessing` if examples that look like images were imported as arrays."""
+    """Return the `preprocessing` entry which records that image-shaped examples were imported as arrays; otherwise {}."""
     are_arrays = index is not None and index.dataset_id != AT_SITES and index.source.get("kind") != "pictures"
     return {FROM_ARRAYS: True} if are_arrays and may_be_from_class_folders(spec) else {}

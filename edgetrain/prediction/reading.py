@@ -48,9 +48,14 @@ NOTED: Final = 20
 def read_body(
     predictor: Predictor, body: bytes, media_type: str, reading: Reading | None = None, separator: str | None = None
 ) -> Inputs:
-    """Return the input in a request, within the limits of one. `media_type` may have a `charset`.
+    """Parse a request's body into the predictor's input, and enforce the limits on a request's size.
 
-    `reading` has the caller's word on numbers and dates, and `separator` is that of the file whose cells are in a body of JSON.
+    Args:
+        predictor: the model that the input is for.
+        body: JSON, CSV, an `.npy` file or an image.
+        media_type: the request's content type, which may have a `charset`.
+        reading: the caller's options for a table's numbers and dates.
+        separator: if rows in JSON were copied from a CSV file, that file's separator.
     """
     header, interface = Message(), predictor.interface
     header["Content-Type"] = media_type or "none/none"
@@ -93,14 +98,20 @@ def read_body(
 
 
 def read_instances(predictor: Predictor, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0) -> Inputs:
-    """Return the input in parsed JSON: objects by column name, lists of numbers, or images. Messages count rows from `first`."""
+    """Convert parsed JSON into the predictor's input: objects by column name, lists of numbers, or images in base64.
+
+    Error messages call the list `where`, and count its rows from `first`.
+    """
     return instances_of(predictor.interface, instances, where=where, first=first)
 
 
 def instances_of(
     interface: ModelInterface, instances: Sequence[Any], *, where: str = INSTANCES, first: int = 0
 ) -> Inputs:
-    """Do the same as `read_instances`, without a loaded model."""
+    """Convert parsed JSON into a table, an array or images. Unlike `read_instances`, it needs only the model's interface.
+
+    Error messages call the list `where`, and count its rows from `first`.
+    """
     if not instances:
         raise InputInvalid(f"{where} is empty: expected at least {expected(interface)}")
     rows = [f"{where}, row {first + at}" for at in range(len(instances))]
@@ -120,7 +131,10 @@ def read_file(predictor: Predictor, path: Path, reading: Reading | None = None) 
 
 
 def file_of(interface: ModelInterface, form: Form | None, path: Path, reading: Reading | None = None) -> Inputs:
-    """Do the same as `read_file`, without a loaded model."""
+    """Read a table, `.npy`, `.npz`, JSON or image file as a model's input. Unlike `read_file`, it needs no loaded model.
+
+    `form` describes the task's columns, if it takes rows. `reading` has the caller's options for a table.
+    """
     ending = path.suffix.lower()
     try:
         if ending in ARRAY_ENDINGS:
@@ -143,7 +157,7 @@ def is_picture_file(path: Path) -> bool:
 
 
 def examples_in(interface: ModelInterface, array: Array) -> Array:
-    """Return an array as [examples, ...]: it may be a single example."""
+    """Return an array as [examples, ...], adding the first axis if the array is a single example."""
     is_single = array.size == math.prod(interface.shape) and (array.ndim == 0 or len(array) != 1)
     return array[None] if is_single or not array.ndim else array
 
@@ -162,7 +176,7 @@ def _instances_in(document: Any, where: str) -> list[Any]:
 
 
 def instances_in_file(path: Path) -> list[Any]:
-    """Return the instances of a request's body in a file, of a list, of a single object, or of lines of JSON."""
+    """Return the instances in a file that has `{"instances": [...]}`, a JSON list, a single instance, or JSON Lines."""
     with as_input_invalid():
         text = decode(path.read_bytes(), str(path))
     if path.suffix.lower() != ".json":
@@ -175,6 +189,7 @@ def instances_in_file(path: Path) -> list[Any]:
 
 
 def _array(file: Path | io.BytesIO, where: str) -> Array:
+    """Load an `.npy` file, or from an `.npz` file its only array or the one named x. `where` names the file in messages."""
     try:
         loaded = np.load(file, allow_pickle=False)
         if isinstance(loaded, np.ndarray):
@@ -191,6 +206,7 @@ def _array(file: Path | io.BytesIO, where: str) -> Array:
 def _table_for(
     interface: ModelInterface, form: Form | None, path: Path, reading: Reading, body: bytes | None = None
 ) -> Table:
+    """Read the table in `body`, or else in the file `path`; it needs no label columns. Fail if the task takes no rows."""
     if form is None:
         sent = "a table, nor an image that is neither JPEG nor PNG" if interface.takes == "pictures" else "a table"
         raise not_taken(interface, f"{path.name}, which is neither an array nor an image" if body is None else sent)
@@ -200,7 +216,7 @@ def _table_for(
 
 
 def _rows(interface: ModelInterface, instances: Sequence[Any], rows: Sequence[str], where: str, first: int) -> Table:
-    """Return objects as a table with the task's columns. Names are matched as those of a file are."""
+    """Return JSON objects as a table with the task's columns, matching names as in a file. `rows` name the objects in messages."""
     names = tuple(column.name for column in interface.columns)
     cells, wanted, others = np.empty((len(names), len(instances)), object), {*names}, dict[str, None]()
     for at, (instance, row) in enumerate(zip(instances, rows, strict=True)):
@@ -217,25 +233,26 @@ def _rows(interface: ModelInterface, instances: Sequence[Any], rows: Sequence[st
 
 
 def _keys(instance: Mapping[Any, Any], names: Sequence[str], row: str) -> tuple[Any, ...]:
-    """Return an object's key for each of the names."""
-    spelled: dict[str, list[Any]] = {}
+    """Return the object's key for each column name. Without an exact match, both are compared in their `plain` form."""
+    keys_by_plain_name: dict[str, list[Any]] = {}
     for key in instance:
-        spelled.setdefault(plain(str(key)), []).append(key)
+        keys_by_plain_name.setdefault(plain(str(key)), []).append(key)
     keys = []
     for name in names:
-        same = [name] if name in instance else spelled.get(plain(name), [])
-        if not same:
+        matches = [name] if name in instance else keys_by_plain_name.get(plain(name), [])
+        if not matches:
             raise InputInvalid(
                 f"{row}: there is no column {name}: expected all of {listed(names)}, with null for a gap; "
                 f"found {listed([*map(str, instance)]) or 'none'}"
             )
-        if len(same) > 1:
-            raise InputInvalid(f"{row}: {len(same)} columns are named {name}: expected only one")
-        keys.append(same[0])
+        if len(matches) > 1:
+            raise InputInvalid(f"{row}: {len(matches)} columns are named {name}: expected only one")
+        keys.append(matches[0])
     return tuple(keys)
 
 
 def _cell(value: Any, row: str, name: str) -> Any:
+    """Return a value as a plain Python scalar, or as text if it is an integer beyond int64. Refuse lists and objects."""
     if isinstance(value, list | tuple | Mapping):
         raise InputInvalid(f"{row}: {name} is a list or an object: expected a number, a text or null")
     if isinstance(value, np.generic):
@@ -254,7 +271,7 @@ def _picture(interface: ModelInterface, instance: Any, row: str) -> bytes:
 
 
 def _numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
-    """Return a nested or flat list as an example."""
+    """Convert a nested or flat list into a float32 example, checking its shape and range. `row` names it in messages."""
     shape = interface.shape
     wanted = expected(interface.model_copy(update={"takes": "arrays"}) if isinstance(instance, list) else interface)
     if _has_text(instance):  # NumPy would give every number the length of the longest text
@@ -265,8 +282,8 @@ def _numbers(interface: ModelInterface, instance: Any, row: str) -> Array:
         raise InputInvalid(f"{row} has lists of different lengths: expected {wanted}") from error
     if array.dtype.kind not in "fiub":
         raise InputInvalid(f"{row} has something that is not a number: expected {wanted}")
-    sides, own = ([side for side in sides if side != 1] for sides in (array.shape, shape))
-    if sides not in (own, [math.prod(shape)]):
+    given_sides, model_sides = ([side for side in sides if side != 1] for sides in (array.shape, shape))
+    if given_sides not in (model_sides, [math.prod(shape)]):
         raise InputInvalid(f"{row} has the shape {[*array.shape]}: expected {wanted}")
     with np.errstate(over="ignore"):  # values too large for float32 become infinite and are refused
         example = array.astype(np.float32).reshape(shape)

@@ -1,4 +1,4 @@
-"""Give all faults of a predictor's input one type."""
+"""Report every fault in a predictor's input as `InputInvalid`, and word its message."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,7 +13,7 @@ from edgetrain.text.option_words import as_flag
 
 TOO_LARGE: Final = "input_too_large"
 OTHER_TYPE: Final = "input_type"
-#: The reader's options that a request has in its query, and what it has in place of others.
+#: The table-reading options that a request sets in its query string, and what a request uses in place of other options.
 QUERIED: Final = ("date_order", "decimal_mark")
 IN_REQUEST: Final = {"missing": "null in place of a cell", "encoding": "a charset in Content-Type"}
 PICTURE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TOO_LARGE}
@@ -21,7 +21,7 @@ PICTURE_CODES: Final = {"picture_too_large": TOO_LARGE, "picture_dimensions": TO
 
 @contextmanager
 def as_input_invalid(picture: str = "the image") -> Iterator[None]:
-    """Convert the readers' errors into `InputInvalid`. `picture` is the name of the one that is being read."""
+    """Convert the errors of table and image readers into `InputInvalid`. `picture` names the image in the message."""
     try:
         yield
     except InputInvalid:
@@ -35,36 +35,40 @@ def as_input_invalid(picture: str = "the image") -> Iterator[None]:
 
 
 def in_request(name: str, value: str) -> str:
-    """Return the words for a reader's option in a request."""
+    """Return how the sender of an HTTP request would set a table-reading option, for an error message."""
     if name in QUERIED:
         return f"the query {name}={value}"
     return IN_REQUEST.get(name) or f"`edgetrain predict {as_flag(name, value)}`"
 
 
 def in_memory(name: str, value: str) -> str:
-    """Return the words for a reader's option for rows in Python, whose types leave no doubt that an option would have to settle."""
-    return "" if name in QUERIED else "None in place of a cell" if name == "missing" else as_flag(name, value)
+    """Return how a caller who passes rows in Python would set a table-reading option, for an error message.
+
+    It is empty for the date order and the decimal mark, because Python's dates and numbers are not ambiguous.
+    """
+    if name in QUERIED:
+        return ""
+    return "None in place of a cell" if name == "missing" else as_flag(name, value)
 
 
 def taken_in_words(interface: ModelInterface) -> str:
-    """Return what messages call the instances that a model takes."""
+    """Return the plural noun for a model's instances in messages: rows, images or arrays."""
     return "images" if interface.takes == "pictures" else interface.takes
 
 
 def expected(interface: ModelInterface) -> str:
-    """Describe an instance, for the end of an error message."""
+    """Describe a valid instance of the model, to follow "expected" in an error message."""
     if interface.takes == "rows":
         return f"a row with the columns {listed([column.name for column in interface.columns])}"
     if interface.takes == "pictures":
         return 'an image (in JSON {"data": "<base64>"})'
     bounds = "" if interface.x_range is None else " from {:g} to {:g}".format(*interface.x_range)
-    return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}" + ", or an image of a digit" * (
-        interface.ink is not None
-    )
+    alternative = "" if interface.ink is None else ", or an image of a digit"
+    return f"an array of {' x '.join(map(str, interface.shape))} numbers{bounds}{alternative}"
 
 
 def not_taken(interface: ModelInterface, what: str) -> InputInvalid:
-    """Return the error for a kind of input that a model does not take."""
+    """Return the error for a kind of input that a model does not take. `what` names that kind, such as "images"."""
     may_be_pixels = what == "images" and interface.x_range is None and is_like_picture(interface.shape)
     remedy = (
         ". If these are pixels from 0 to 255, train it with x_range = (0, 255) in its task" if may_be_pixels else ""

@@ -12,7 +12,7 @@ MAX_SHOWN_NUMBERS: Final = 100
 
 
 def format_curl(api_url: str, task: str, interface: ModelInterface) -> str:
-    """Return a `curl` command that asks a task's live version. It expects a token in `$TOKEN`."""
+    """Return a `curl` command that requests a prediction from a task's live version. It expects a token in `$TOKEN`."""
     if interface.takes == "pictures":
         media_type, body = "image/jpeg", "--data-binary @image.jpg"
     elif (instance := make_sample(interface)) is None:

@@ -24,7 +24,7 @@ Row = Sequence[int | float]
 
 
 def golden_test(folder: Path, picture: str) -> GoldenTest:
-    """Create the test of the detector in `folder` (`model.tflite`, `detector.json`) from a JPEG or PNG in the same folder.
+    """Record what the detector in `folder` finds in the JPEG or PNG file named `picture` there, as a test for other machines.
 
     Detections close to the minimum score are left out, because another machine may not make them.
 
@@ -35,11 +35,11 @@ def golden_test(folder: Path, picture: str) -> GoldenTest:
     """
     detector = Detector(folder)
     tolerance: float = GoldenTest.model_fields["score_tolerance"].default
-    least = detector.spec.min_score + tolerance
-    detections = detector.detect(_picture(folder / picture), min_score=least)
+    threshold = detector.spec.min_score + tolerance
+    detections = detector.detect(_picture(folder / picture), min_score=threshold)
     if not detections:
         raise DataInvalid(
-            f"the detector finds nothing in {picture} with a score of {least:.2f}: expected another image"
+            f"the detector finds nothing in {picture} with a score of {threshold:.2f}: expected another image"
         )
     rows = tuple(
         (detection.label, detection.score, detection.xmin, detection.ymin, detection.xmax, detection.ymax)
@@ -49,7 +49,9 @@ def golden_test(folder: Path, picture: str) -> GoldenTest:
 
 
 def load_tested(folder: Path, golden: GoldenTest | None, threads: int = 1, delegate: str | None = None) -> Predictor:
-    """Load the version in `folder` and run its tests. Without any it must at least return finite numbers.
+    """Load the version in `folder`, run its self-tests, and return its predictor.
+
+    `golden` has the detections that are expected in a detector's test image. A version without tests must at least return finite numbers.
 
     Raises:
         SelfTestFailed: it cannot be loaded, or its answers differ; the message says how.
@@ -94,6 +96,7 @@ def _picture(file: Path) -> Array:
 
 
 def _check_detections(detector: Detector, rgb: Array, golden: GoldenTest) -> None:
+    """Fail if an expected object is not found in the test image, or an unexpected one is found with a clear score."""
     rows = [detection.row() for detection in detector.detect(rgb)]
     certain = [row for row in rows if row[1] >= detector.spec.min_score + golden.score_tolerance]
     missing = [

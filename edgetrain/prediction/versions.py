@@ -1,4 +1,4 @@
-"""Which published versions can be used, and which of their files that takes. This module does not import NumPy."""
+"""Decide whether a published version can be run, and which of its files are needed. This module does not import NumPy."""
 
 import hashlib
 import json
@@ -14,7 +14,9 @@ from edgetrain.errors import DataInvalid, ModelNotFound, ObjectNotFound
 
 
 def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple[OnnxSpec, FileEntry] | None:
-    """Return the record of a version's `model.onnx` with its own entry, or None if none is attached. `get` reads a key.
+    """Return a version's `onnx.json`, and a manifest entry for that file; None if no `model.onnx` is attached.
+
+    `get` returns the bytes stored at a key.
 
     Raises:
         DataInvalid: it is damaged.
@@ -30,7 +32,11 @@ def attached_onnx(task: str, version: int, get: Callable[[str], bytes]) -> tuple
 
 
 def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
-    """Return a stored manifest with the files that were attached to its version later. Raises as `attached_onnx` does."""
+    """Return a manifest that also lists the ONNX files attached after publication. `get` returns the bytes stored at a key.
+
+    Raises:
+        DataInvalid: the version's `onnx.json` is damaged.
+    """
     found = attached_onnx(manifest.task, manifest.version, get) if manifest.has_trainer else None
     if found is None:
         return manifest
@@ -38,7 +44,10 @@ def with_onnx(manifest: Manifest, get: Callable[[str], bytes]) -> Manifest:
 
 
 def add_attached_files(manifest: bytes, get: Callable[[str], bytes]) -> bytes:
-    """Return the bytes of a manifest with its attached files. Stored signatures cover the result, so it must never change."""
+    """Return a manifest's bytes with the ONNX files attached after publication. `get` returns the bytes stored at a key.
+
+    Stored signatures cover the result, so its encoding must never change.
+    """
     listed = Manifest.model_validate_json(manifest)
     attached = with_onnx(listed, get).files[len(listed.files) :]
     if not attached:
@@ -63,7 +72,7 @@ def needed_files(manifest: Manifest) -> list[str]:
 
 
 def unusable(manifest: Manifest, *, on_devices: bool = False) -> str | None:
-    """Return why endpoints, or devices, cannot run a version, or None. `manifest` is that of `with_onnx`."""
+    """Return why endpoints, or devices, cannot run a version, or None. `manifest` has to come from `add_attached_onnx`."""
     names, version = _names(manifest), f"version {manifest.version} of task {manifest.task!r}"
     command = f"rollout FILE.py {manifest.version}" if on_devices else f"promote FILE.py --version {manifest.version}"
     if manifest.has_trainer and keys.ONNX_FILE not in names:

@@ -34,7 +34,7 @@ def log(event: str, *, level: str = "INFO", **facts: Any) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    """Return exit code 0 after SIGTERM, 2 for a wrong setting, 1 if there is no model to serve."""
+    """Serve models. Return exit code 0 after SIGTERM, 2 for a wrong setting, or 1 if there is no model to serve."""
     logging.basicConfig(level=logging.WARNING, stream=sys.stdout, format="%(levelname)s %(name)s: %(message)s")
     try:
         _run(read_settings(arguments))
@@ -59,11 +59,11 @@ def _run(settings: Settings) -> None:
     version, workers = (None, None) if pool is None else (pool.version.number, pool.size)
     del pool  # a promotion has to free it
 
-    def ready() -> None:
+    def log_ready() -> None:
         log("ready", task=task, version=version, workers=workers, load_seconds=round(time.monotonic() - began, 3))
 
     application = ServingApplication(models, task=task, log=log)
-    serve_until_stopped(application, host=settings.host, port=settings.port, on_ready=ready)
+    serve_until_stopped(application, host=settings.host, port=settings.port, on_ready=log_ready)
 
 
 def _store(bucket: str | None) -> ObjectStore | None:

@@ -51,7 +51,7 @@ class ServingApplication:
         seconds: float = limits.SERVING_SECONDS,
     ) -> None:
         self._models, self._task, self._log, self._seconds = models, task, log, seconds
-        self._places = threading.BoundedSemaphore(waiting)
+        self._slots = threading.BoundedSemaphore(waiting)
 
     def __call__(self, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         return self._answer(Request(environ))(environ, start_response)
@@ -68,19 +68,20 @@ class ServingApplication:
             return Response(status=200)
         began = time.monotonic()
         served: dict[str, Any] = {} if self._task is None else {"task": self._task}
-        repeated = IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
-        if repeated:
-            request.environ["CONTENT_TYPE"] = repeated.string[: repeated.start()]
-            request.environ.setdefault(f"HTTP_{ATTRIBUTES.upper().replace('-', '_')}", repeated[1])
+        in_content_type = IN_CONTENT_TYPE.search(request.environ.get("CONTENT_TYPE", ""))
+        if in_content_type:
+            request.environ["CONTENT_TYPE"] = in_content_type.string[: in_content_type.start()]
+            request.environ.setdefault(f"HTTP_{ATTRIBUTES.upper().replace('-', '_')}", in_content_type[1])
         answer = self._invoked(request, served)
         answer.headers[ATTRIBUTES] = ";".join(f"{name}={value}" for name, value in served.items())
-        if repeated:
+        if in_content_type:
             answer.content_type = f'{JSON}; attributes="{answer.headers[ATTRIBUTES]}"'
         milliseconds = round((time.monotonic() - began) * 1000, 1)
         self._log("invocation", **served, status=answer.status_code, ms=milliseconds, bytes=request.content_length)
         return answer
 
     def _invoked(self, request: Request, served: dict[str, Any]) -> Response:
+        """Answer `POST /invocations`, and convert every error into its HTTP response."""
         try:
             answer = self._admitted(request, served)
         except Refused as refused:
@@ -103,52 +104,54 @@ class ServingApplication:
         return answer
 
     def _admitted(self, request: Request, served: dict[str, Any]) -> Response:
+        """Answer a request if it accepts JSON and a slot is free; otherwise raise `Refused` or `Busy`."""
         if request.accept_mimetypes and request.accept_mimetypes.best_match([JSON]) is None:
             raise Refused(406, "not_acceptable", f"accept {request.headers['Accept']}: {JSON} is what there is")
-        if not self._places.acquire(blocking=False):
+        if not self._slots.acquire(blocking=False):
             raise Busy("too many requests are under way")
         try:
             return self._served(request, read_wishes(request.headers.get(ATTRIBUTES, "")), served)
         finally:
-            self._places.release()
+            self._slots.release()
 
-    def _served(self, request: Request, wishes: Wishes, served: dict[str, Any]) -> Response:
+    def _served(self, request: Request, options: Wishes, served: dict[str, Any]) -> Response:
         """Answer a request, and add its task and version to `served` as soon as they are known."""
-        deadline, task = time.monotonic() + self._seconds, wishes.task or self._task
+        deadline, task = time.monotonic() + self._seconds, options.task or self._task
         if task is None:
             raise Refused(400, "invalid_attribute", "this endpoint serves many tasks: expected the attribute task=NAME")
         served["task"] = task
-        if wishes.test is not None:
-            self._models.test(task, wishes.test, self._seconds)
+        if options.test is not None:
+            self._models.test(task, options.test, self._seconds)
             return _json(200, {})
-        whole_body = partial(read_bytes, request, limits.PREDICTION_BYTES, TOO_LARGE)
+        read_whole_body = partial(read_bytes, request, limits.PREDICTION_BYTES, TOO_LARGE)
         # A body that is too large is refused before a model is loaded for it.
-        body = whole_body() if wishes.task and not wishes.as_detections else None
+        body = read_whole_body() if options.task and not options.as_detections else None
         pool = self._models.live(task, deadline - time.monotonic())
         if pool is None:
             raise Refused(404, "no_model", f"no version of task {task} was promoted yet")
         served["version"] = pool.version.number
-        if wishes.as_detections and not pool.is_detector:
+        if options.as_detections and not pool.is_detector:
             raise Refused(409, "not_a_detector", f"task {task} is not a detector")
         if body is None and pool.is_detector:
             pictures, is_batch = read_pictures(request)
-            found = pool.run([partial(_detected, picture, wishes) for picture in pictures], deadline)
+            found = pool.run([partial(_detected, picture, options) for picture in pictures], deadline)
             return _json(200, {"predictions": found} if is_batch else found[0])
-        call = partial(_predicted, whole_body() if body is None else body, request.content_type or "", wishes)
+        call = partial(_predicted, read_whole_body() if body is None else body, request.content_type or "", options)
         return pool.run([call], deadline)[0]
 
 
-def _detected(picture: bytes, wishes: Wishes, predictor: Predictor) -> dict[str, Any]:
-    """Return SageMaker's format for object detection."""
+def _detected(picture: bytes, options: Wishes, predictor: Predictor) -> dict[str, Any]:
+    """Detect the objects in one image file, and return them in SageMaker's format for object detection."""
     assert predictor.detector is not None, "the pool is a detector's"  # noqa: S101
     rgb = read_picture(picture).rgb
-    found = predictor.detector.detect(rgb, min_score=wishes.min_score, max_detections=wishes.max_detections)
+    found = predictor.detector.detect(rgb, min_score=options.min_score, max_detections=options.max_detections)
     return {"prediction": [detection.row() for detection in found]}
 
 
-def _predicted(body: bytes, media_type: str, wishes: Wishes, predictor: Predictor) -> Response:
-    inputs = read_body(predictor, body, media_type, wishes.reading, wishes.separator)
-    answers = predictor.predict(inputs, min_score=wishes.min_score, max_detections=wishes.max_detections)
+def _predicted(body: bytes, media_type: str, options: Wishes, predictor: Predictor) -> Response:
+    """Parse a request's body, run the model, and return the response. Refuse a response that would be too large."""
+    inputs = read_body(predictor, body, media_type, options.reading, options.separator)
+    answers = predictor.predict(inputs, min_score=options.min_score, max_detections=options.max_detections)
     reply = _json(200, answers.reply())
     if len(reply.data) > limits.PREDICTION_BYTES:
         raise Refused(

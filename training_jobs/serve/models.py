@@ -1,4 +1,4 @@
-"""The loaded versions of a container, which follow the tasks' pointers within a bound of memory (docs/adr/0042).
+"""Keep each task's live version, which its pointer `served.json` names, loaded within a memory limit (docs/adr/0042).
 
 A serverless container may be frozen between requests. So nothing runs on a timer: requests start all work, and wait for it for a while.
 """
@@ -19,11 +19,11 @@ from training_jobs.serve.versions import Registry, Version
 
 Log = Callable[..., None]
 
-#: Errors that are a version's own, and would recur at once.
+#: Errors that the version itself causes, so that an immediate retry would fail too.
 UNFIT: Final = (SelfTestFailed, DataInvalid, ModelNotFound, ObjectNotFound)
 #: For how long a request waits for a new version before the old one answers it.
 PATIENCE_SECONDS: Final = 2.0
-#: After which a promoted version that has failed is loaded again.
+#: The time before a live version that failed to load is tried again.
 RETRY_SECONDS: Final = 30
 #: Versions that are loaded at once. Their memory is not yet counted.
 LOADERS: Final = 2
@@ -72,7 +72,9 @@ class Models:
         self._loaders = ThreadPoolExecutor(LOADERS, thread_name_prefix="loader")
 
     def live(self, task: str, seconds: float) -> PredictorPool | None:
-        """Return the promoted version of a task, or None if it has none. The previous version stands in if that one is slow or fails.
+        """Return the loaded live version of a task, or None if it has none.
+
+        The previous version is returned while a newly promoted one is slow to load, or if it fails.
 
         Raises:
             Busy: no version is loaded within `seconds`.
@@ -86,7 +88,8 @@ class Models:
                 if state.check is None or not (is_fresh or state.is_checking()):
                     state.checked_at, is_fresh = self._now(), True
                     state.check = self._checkers.submit(self._follow, task, state)
-                check, patience = state.check, seconds if state.live is None else min(seconds, PATIENCE_SECONDS)
+                check = state.check
+                patience = seconds if state.live is None else min(seconds, PATIENCE_SECONDS)
             wait([check], began + patience - time.monotonic())
             # A check that began long before this request may have missed a promotion.
             if is_fresh or not check.done():
@@ -123,12 +126,13 @@ class Models:
         return {task: sum(pool.memory for pool in state.pools()) for task, state in self._tasks.items()}
 
     def _used(self, task: str) -> _Task:
+        """Return a task's state, created if necessary, and mark it as the most recently used. The caller holds the lock."""
         state = self._tasks.setdefault(task, _Task())
         self._tasks.move_to_end(task)
         return state
 
     def _follow(self, task: str, state: _Task) -> None:
-        """Read a task's pointer, and make its version the live one."""
+        """Read a task's pointer, load the version that it names, and let that version answer requests."""
         try:
             version = self._registry.served(task)
         except Exception as error:
@@ -138,11 +142,14 @@ class Models:
             raise NotLoaded(state.failed[2])
         pool = None if version is None else self._loading(version, is_test=False).result()
         with self._lock:
-            state.live, state.tested, state.failed = pool, None if state.tested is pool else state.tested, None
+            state.live = pool
+            if state.tested is pool:
+                state.tested = None
+            state.failed = None
             self._evict(keep=task)
 
     def _loading(self, version: Version, *, is_test: bool) -> Future[PredictorPool]:
-        """Return a loaded version, or its load, which is started unless it is in progress."""
+        """Return a future for a version's pool, and start loading it unless it is loaded or being loaded."""
         with self._lock:
             state = self._used(version.task)
             for pool in state.pools():
@@ -155,6 +162,7 @@ class Models:
             return state.loads[version]
 
     def _loaded(self, version: Version, state: _Task, *, is_test: bool) -> PredictorPool:
+        """Load a version, and record a failure in `state`. With `is_test`, keep the pool ready for the version's promotion."""
         began, facts = time.monotonic(), {"task": version.task, "version": version.number}
         try:
             pool = self._load(version)

@@ -51,16 +51,17 @@ class PredictorPool:
         Raises:
             Busy: they have not ended at `deadline`, a time of `time.monotonic`. Calls in progress are completed, and the others dropped.
         """
-        under_way = [self._workers.submit(self._one, call) for call in calls]
+        futures = [self._workers.submit(self._one, call) for call in calls]
         try:
-            return [future.result(deadline - time.monotonic()) for future in under_way]
+            return [future.result(deadline - time.monotonic()) for future in futures]
         except TimeoutError as error:
             raise Busy("the model did not answer in time") from error
         finally:
-            for future in under_way:
+            for future in futures:
                 future.cancel()
 
     def _one(self, call: Callable[[Predictor], Result]) -> Result:
+        """Run a call with a free predictor, and return the predictor to the queue."""
         predictor = self._free.get()
         try:
             return call(predictor)
@@ -72,7 +73,8 @@ def load_pool(registry: Registry, processors: int, version: Version) -> Predicto
     """Download and load a version. Each predictor runs the self-test, which also spares the first request a slower first run.
 
     Raises:
-        SelfTestFailed: it cannot be loaded, or gives wrong answers. See also `Registry.files`.
+        SelfTestFailed: it cannot be loaded, or gives wrong answers.
+        ObjectNotFound, DataInvalid, ModelNotFound: a file is missing or has changed, or the version cannot be run.
     """
     with registry.files(version) as (folder, golden):
         sizes = {file.name: file.stat().st_size for file in folder.glob("*")}

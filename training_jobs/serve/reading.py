@@ -1,4 +1,4 @@
-"""Parse a request into its body and options. Invalid requests are refused with a status and a sentence."""
+"""Parse a request into its body and options. Invalid requests are refused with a status and a message."""
 
 import base64
 import binascii
@@ -39,12 +39,12 @@ class Refused(Exception):
 
 @dataclass(frozen=True)
 class Wishes:
-    """The caller's options. The first two override a detector's defaults."""
+    """The options in a request's custom attributes. `min_score` and `max_detections` override a detector's defaults."""
 
     min_score: float | None = None
     max_detections: int | None = None
     task: str | None = None
-    #: A detector's rows instead of predictions.
+    #: Whether to answer in SageMaker's format for object detection, instead of with predictions.
     as_detections: bool = False
     #: The version to test, instead of answering.
     test: int | None = None
@@ -72,7 +72,7 @@ def read_pictures(request: Request) -> tuple[list[bytes], bool]:
 
 
 def read_bytes(request: Request, most: int, code: str = "too_large") -> bytes:
-    """Return the body. At most one byte more than allowed is read."""
+    """Return a request's body, or refuse it with status 413 and `code` if it has more than `most` bytes. At most `most` + 1 are read."""
     length = request.content_length
     body = b"" if length is not None and length > most else request.stream.read(most + 1)
     if len(body) > most or (length or 0) > most:

@@ -32,7 +32,7 @@ class Version:
 
 @dataclass(frozen=True)
 class Registry:
-    """The published versions of `task`, or of all tasks if it is None. Without a store there is only the model in `first`.
+    """The published versions of `task`, or of all tasks if it is None. Without a store there is only the model in the folder `first`.
 
     The store's errors pass unchanged, so that a store that does not answer is never taken for one without a promotion.
     """
@@ -42,7 +42,7 @@ class Registry:
     first: Path
 
     def served(self, task: str) -> Version | None:
-        """Return the version to serve, or None if there is none.
+        """Return the task's live version, or the model in `first` if none was promoted; None if there is nothing to serve.
 
         Raises:
             DataInvalid: the pointer is damaged.
@@ -61,7 +61,7 @@ class Registry:
         return Version(task, pointer.version, pointer.manifest_sha256)
 
     def published(self, task: str, number: int) -> Version:
-        """Return a version, promoted or not.
+        """Return a published version with the hash of its manifest, whether or not it was promoted.
 
         Raises:
             ObjectNotFound: it does not exist here.

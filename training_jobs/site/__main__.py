@@ -1,4 +1,4 @@
-"""Do one step of a site in a SageMaker job, as its function that trains would.
+"""Run one step of a site's work in a SageMaker job, in place of the site's Lambda function for training.
 
 SageMaker copies a job's output to its log and its failure reason. So the job prints nothing, and a failure names only the error's class.
 """
@@ -16,7 +16,7 @@ from training_jobs.folders import JobFolders
 
 
 def main() -> int:
-    """Return exit code 1 if the step has raised. Errors of the work itself are the owner's notes, and do not fail the job."""
+    """Run the step, and return exit code 1 if it raises. Errors of the work itself are noted for the owner, and do not fail the job."""
     folders = JobFolders.from_environment()
     with open(os.devnull, "wb") as nowhere:  # noqa: PTH123
         for descriptor in (1, 2):  # and not only sys.stdout: the readers and the engines are written in C
