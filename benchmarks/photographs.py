@@ -24,7 +24,7 @@ from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
 from benchmarks.devices import round_printer, train_on_devices
-from benchmarks.tables import Cells, add_write_option, circumstances
+from benchmarks.tables import Cells, add_write_option
 from edgetrain import keys
 from edgetrain.datasets.boxes.checks import objects_of
 from edgetrain.datasets.boxes.coco import CocoFolder
@@ -83,10 +83,9 @@ class Score:
 
 @dataclass(frozen=True)
 class Trained:
-    """The processor seconds of a training, and its date, commit and machine."""
+    """The processor seconds of a training."""
 
     seconds: float
-    circumstances: str
 
 
 class Cameras(PictureCollection):
@@ -158,9 +157,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
                 parser.error(f"{kept} exists: add --reuse to score it again, or give another --out")
         print(f"data sets: {', '.join(sets)}", flush=True)
         for name, collection in sets.items():
-            for row, cells, note in measure(collection, options.ways, options.model, options.seeds, out / name):
+            for row, cells in measure(collection, options.ways, options.model, options.seeds, out / name):
                 table.rows.setdefault(row, {}).update(cells)
-                table.notes |= {f"{name}, {row}": note} if note else {}
                 if options.write is not None:
                     table.put_into(options.write, "photographs")
     print(table)
@@ -193,7 +191,7 @@ def _read(folder: Path, refusals: list[str]) -> PictureCollection | None:
 
 def measure(
     collection: PictureCollection, ways: Sequence[str], named: str | None, seeds: int, folder: Path
-) -> Iterator[tuple[str, dict[str, str], str]]:
+) -> Iterator[tuple[str, dict[str, str]]]:
     """Yield rows of the table with their cells for this set, and when they were measured: the model, the constant box, each way."""
     splits = {folder.name: [picture for picture in collection if picture.held_out]}
     if collection.has_validation:
@@ -204,12 +202,12 @@ def measure(
     model = next(iter(task.models()))
     if named is None:
         print(f"{folder.name}: {source.model_reason}", flush=True)
-        yield "the model that the images choose", dict.fromkeys(splits, f"`{model}`"), ""
+        yield "the model that the images choose", dict.fromkeys(splits, f"`{model}`")
     constant = {}
     for column, pictures in splits.items():
         objects = np.stack([objects_of(one.boxes, one.width, one.height, task.y[0].shape[0]) for one in pictures])
         constant[column] = str(score(pictures, constant_boxes(objects), classes))
-    yield "a constant box", constant, ""
+    yield "a constant box", constant
     cameras = cache(lambda: Cameras(collection))
     for way in ways:
         scores, records = {column: list[Score]() for column in splits}, list[Trained]()
@@ -217,7 +215,7 @@ def measure(
             kept = folder / folder_name(way, named, seed)
             if not kept.exists():
                 train_and_keep(way, cameras(), model, seed, kept)
-            records.append(Trained(**json.loads((kept / RECORD).read_text())))
+            records.append(Trained(json.loads((kept / RECORD).read_text())["seconds"]))
             detector, size = Detector(kept), (kept / keys.MODEL_FILE).stat().st_size / 1e6
             for column, pictures in splits.items():
                 found = [detector.detect(read_picture(picture.read()).rgb, min_score=0.01) for picture in pictures]
@@ -226,7 +224,7 @@ def measure(
                 print(f"{column}, {way}, seed {seed}: {scores[column][-1]}; {facts}", flush=True)
         seconds = mean(record.seconds for record in records)
         row = TITLES[way] + (f", `--model {named}`" if named and way != "small" else "")
-        yield row, {column: cell(own, seconds) for column, own in scores.items()}, records[-1].circumstances
+        yield row, {column: cell(own, seconds) for column, own in scores.items()}
 
 
 def folder_name(way: str, named: str | None, seed: int) -> str:
@@ -242,9 +240,9 @@ def train_and_keep(way: str, collection: PictureCollection, model: str, seed: in
         print(f"  {kept.parent.name}/{kept.name}: {line}", flush=True)
 
     with tempfile.TemporaryDirectory(dir=kept.parent) as scratch:
-        began, when = processor_seconds(), circumstances()
+        began = processor_seconds()
         trained = train(way, collection, model, seed, Path(scratch), progress)
-        (trained / RECORD).write_text(json.dumps(asdict(Trained(processor_seconds() - began, when))))
+        (trained / RECORD).write_text(json.dumps(asdict(Trained(processor_seconds() - began))))
         trained.rename(kept)
 
 

@@ -4,11 +4,9 @@ import argparse
 import os
 import platform
 import re
-import subprocess
 import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
@@ -51,11 +49,11 @@ class Table:
             self.write(page)
 
     def write(self, page: Path) -> None:
-        """Put the table into the page with the date, the commit and the machine of its rows."""
+        """Put the table into the page with the machine of its rows."""
         if not self._order:
             _put(str(self), self._name, page)
             return
-        now = circumstances()
+        now = describe_machine()
         known = self._standing(page) | {row[0]: (row, now) for row in self._rows}
         names = [name for name in dict.fromkeys((*self._order, *known)) if name in known]
         groups: dict[str, list[str]] = {}
@@ -67,7 +65,7 @@ class Table:
         pages.put(page, f"{table}\n\nMeasured {most}.{''.join(notes)}", self._name)
 
     def _standing(self, page: Path) -> dict[str, tuple[Sequence[str], str]]:
-        """Return the page's rows by name, each with its circumstances; none if the page's table has other columns."""
+        """Return the page's rows by name, each with its machine; none if the page's table has other columns."""
         lines = pages.standing(page, self._name).splitlines()
         table = _cells(lines)
         if not table or tuple(table[0]) != self._head:
@@ -78,14 +76,16 @@ class Table:
 
 
 def show(table: str, name: str, page: Path | None) -> None:
-    """Print a table, and put it into the page with the date, the commit and the machine."""
+    """Print a table, and put it into the page."""
     print(table, end="\n\n")
     if page is not None:
         _put(table, name, page)
 
 
 def _put(table: str, name: str, page: Path) -> None:
-    pages.put(page, f"{table.strip()}\n\nMeasured {circumstances()}.", name)
+    """Write a table. Those of the manual are about accuracy and sizes, so only the others name their machine."""
+    machine = "" if page.is_relative_to(ROOT / "docs") else f"\n\nMeasured {describe_machine()}."
+    pages.put(page, table.strip() + machine, name)
 
 
 def _cells(lines: Iterable[str]) -> list[list[str]]:
@@ -107,37 +107,28 @@ def read_processor() -> str:
     return (name[1].strip() if name else platform.machine()) + vectors
 
 
-def circumstances() -> str:
-    """Return the date, the commit and the machine, as the end of a sentence."""
-    machine = f"{os.cpu_count()} cores ({read_processor()}), load {os.getloadavg()[1]:.1f}"
-    return f"on {datetime.now(UTC):%Y-%m-%d} at commit `{_commit()}`, on {machine}"
+def describe_machine() -> str:
+    """Return the machine, as the end of a sentence."""
+    return f"on {os.cpu_count()} cores ({read_processor()})"
 
 
 @dataclass
 class Cells:
-    """A table whose cells are measured at different times. `notes` are the lines below it, each about the subject that it begins with."""
+    """A table whose cells are measured at different times."""
 
     corner: str
     rows: dict[str, dict[str, str]] = field(default_factory=dict)
-    notes: dict[str, str] = field(default_factory=dict)
 
     def __str__(self) -> str:
         columns = [*dict.fromkeys(column for cells in self.rows.values() for column in cells)]
         rows = ([name, *(cells.get(column, "") for column in columns)] for name, cells in self.rows.items())
-        notes = "\n".join(f"- {subject}: {note}" for subject, note in self.notes.items())
-        return f"{markdown([self.corner, *columns], rows)}\n\n{notes}".strip()
+        return markdown([self.corner, *columns], rows)
 
     def put_into(self, page: Path, name: str) -> None:
-        """Write these cells and notes into the page's table, and keep its others."""
+        """Write these cells into the page's table, and keep its others."""
         lines = pages.standing(page, name).splitlines()
         table = _cells(lines)
         rows = {row[0]: dict(zip(table[0][1:], row[1:], strict=True)) for row in table[2:]}
         for row, cells in self.rows.items():
             rows[row] = rows.get(row, {}) | cells
-        notes = dict(line.removeprefix("- ").split(": ", 1) for line in lines if line.startswith("- "))
-        pages.put(page, str(Cells(self.corner, rows, notes | self.notes)), name)
-
-
-def _commit() -> str:
-    command = ["git", "rev-parse", "--short=8", "HEAD"]
-    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.strip()
+        pages.put(page, str(Cells(self.corner, rows)), name)

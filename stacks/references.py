@@ -26,7 +26,7 @@ def look_up(reader: Stack, source: Stack, values: Iterable[str]) -> dict[str, st
     template changes with them.
     """
     reader.add_stack_dependency(source, "its outputs are read by name")
-    wanted, found = list(dict.fromkeys(values)), {}
+    wanted, found = list(dict.fromkeys(values)), dict[str, str]()
     for number, start in enumerate(range(0, len(wanted), VALUES_PER_OUTPUT)):
         group = wanted[start : start + VALUES_PER_OUTPUT]
         digest = hashlib.sha256(json.dumps(source.resolve(group)).encode()).hexdigest()

@@ -153,7 +153,11 @@ def _read(path: Path, task: Task) -> Channel:
         raise TrainingJobInvalid(f"{path.name} is not a safetensors file: {error}") from error
     x, y, (wanted,) = tensors.get("x"), tensors.get("y"), task.y
     is_x_valid = (
-        x is not None and y is not None and x.dtype in (np.float32, np.uint8) and x.shape == (len(x), *task.x.shape)
+        x is not None
+        and y is not None
+        and x.dtype in (np.float32, np.uint8)
+        and x.ndim > 0
+        and x.shape[1:] == task.x.shape
     )
     if x is None or y is None or not is_x_valid or y.shape != (len(x), *wanted.shape):
         shapes = {name: f"{array.dtype} {list(array.shape)}" for name, array in tensors.items()}

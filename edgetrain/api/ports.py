@@ -21,7 +21,7 @@ class Found(Protocol):
 
     @property
     def version(self) -> str | None:
-        """Return the served version, if the endpoint named it."""
+        """Return the live version, if the endpoint named it."""
         ...
 
 
@@ -35,7 +35,7 @@ class Predicted(Protocol):
 
     @property
     def version(self) -> str | None:
-        """Return the served version, if the endpoint named it."""
+        """Return the live version, if the endpoint named it."""
         ...
 
 

@@ -63,7 +63,7 @@ CODES: Final[dict[str, Meaning]] = {
     "box_invalid": Meaning(BAD_REQUEST, "An object's box is not inside the image, or has no area."),
     "decision_invalid": Meaning(BAD_REQUEST, "`decision` is neither accept nor reject."),
     "not_a_reviewer": Meaning(FORBIDDEN, "The caller is not a reviewer (`edgetrain users reviewer NAME`)."),
-    "task_not_found": Meaning(NOT_FOUND, "The task does not exist, or has no published or no promoted version."),
+    "task_not_found": Meaning(NOT_FOUND, "The task does not exist, or has no published or no live version."),
     "version_not_found": Meaning(NOT_FOUND, "The task does not have this version."),
     "file_not_found": Meaning(NOT_FOUND, "The version does not have this file, or has no labels."),
     "enrolment_refused": Meaning(

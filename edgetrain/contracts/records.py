@@ -43,9 +43,9 @@ class RunPromotion(Contract):
     why: str
     audience: str | None = Field(
         default=None,
-        description="Who can query a promoted version from sites or from a private run, and with which epsilon.",
+        description="Who can query a live version from sites or from a private run, and with which epsilon.",
     )
-    warning: str | None = optional("The warning of the promoted version's verdict, if it has one.")
+    warning: str | None = optional("The warning of the live version's verdict, if it has one.")
 
     def words(self, version: int | None) -> str:
         """Describe the decision in one sentence, without a full stop."""

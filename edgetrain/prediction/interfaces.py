@@ -59,7 +59,7 @@ def interface_of(spec: TaskSpec | DetectorSpec) -> ModelInterface:
 
 
 def served_interface(spec: TaskSpec | DetectorSpec, version: int, get: Callable[[str], bytes]) -> ModelInterface:
-    """Return the interface of a promoted version.
+    """Return the interface of a live version.
 
     If the task has its own trainer, the interface is read from the version's `onnx.json`. `get` returns the bytes stored at a key.
 

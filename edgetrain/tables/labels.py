@@ -78,7 +78,7 @@ def label_column(table: Table, places: Sequence[int]) -> tuple[int, str]:
 
 def label_among(where: str, names: Sequence[str], has_words: Callable[[int], bool]) -> tuple[int, str]:
     """Do the same as `label_column` for the names of columns. `has_words` says whether the one at a position has repeated words."""
-    if len(names) < len(("input", "label")):
+    if len(names) < 2:  # input, label
         raise DataFileInvalid(f"{where}: expected at least two columns, one of them with labels")
     for usual in USUAL:
         for at, name in enumerate(names):

@@ -211,7 +211,7 @@ def _is_remark(texts: Sequence[str], width: int, cells: int) -> bool:
         return True
     parts = SEPARATORS.split(texts[0])
     is_row = "\n" in texts[0] or (len(parts) >= width and any(map(is_number, parts)))
-    return len(texts) == 1 and width > len(("input", "label")) - (cells == 1) and not is_number(texts[0]) and not is_row
+    return len(texts) == 1 and width > 2 - (cells == 1) and not is_number(texts[0]) and not is_row  # input, label
 
 
 def _columns(path: Path, sheet: Sheet, width: int, rows: Iterable[Row]) -> tuple[Array, list[Array]]:

@@ -34,7 +34,7 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     Raises:
         DataFileInvalid: a last row may be a total, and there is no `choice`.
     """
-    if choice == "keep" or len(table) < len(("a row", "another", "their total")):
+    if choice == "keep" or len(table) < 3:  # a row, another, their total
         return table
     columns = [
         numbers.values for numbers in map(table.numbers, range(len(table.names))) if not np.isnan(numbers.values).all()
@@ -48,7 +48,7 @@ def without_totals(table: Table, choice: Totals | None) -> Table:
     )
     for row in range(max(first, 1), len(table)):
         above = np.flatnonzero(~totals[:row])
-        totals[row] |= counts[row] <= len(("a name", "a total")) and any(
+        totals[row] |= counts[row] <= 2 and any(  # a name, a total
             _equals(columns, row, found) for found in _statistics(columns, above)
         )
         if not totals[row] and counts[row] == 1:

@@ -1,22 +1,19 @@
-"""Classify five digits with the downloaded model. This needs NumPy, safetensors and LiteRT, but not Edgetrain."""
+"""Classify five digits with the downloaded model. This needs NumPy and LiteRT, but not Edgetrain."""
 
 import json
 from pathlib import Path
 
 import numpy as np
 from ai_edge_litert.interpreter import Interpreter
-from safetensors.numpy import load_file
 from sklearn.datasets import load_digits
 
-model = Path("model")
-task = json.loads((model / "task.json").read_text())
-weights = load_file(model / "weights.safetensors")
-infer = Interpreter(str(model / "program.tflite")).get_signature_runner("infer")
-
-pictures = load_digits()
-x = np.zeros(infer.get_input_details()["x"]["shape"], np.float32)  # as many images at once as the program takes
-x[:5] = pictures.images[:5, :, :, None] / 16  # ink from 0 to 1
-ordered = {f"w{i}": weights[spec["name"]] for i, spec in enumerate(task["weights"])}
-logits = infer(x=x, **ordered)["logits"]
-print("read:   ", *(task["labels"][i] for i in logits[:5].argmax(axis=1)))
-print("written:", *pictures.target[:5])
+labels = json.loads(Path("model/task.json").read_text())["labels"]
+model = Interpreter("model/model.tflite")
+model.allocate_tensors()
+digits, read = load_digits(), []
+for image in digits.images[:5]:
+    model.set_tensor(model.get_input_details()[0]["index"], np.float32(image[None, :, :, None] / 16))  # ink from 0 to 1
+    model.invoke()
+    read.append(labels[model.get_tensor(model.get_output_details()[0]["index"]).argmax()])
+print("read:   ", *read)
+print("written:", *digits.target[:5])

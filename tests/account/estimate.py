@@ -16,8 +16,8 @@ GETS = (20, 60, 20, 2_000)
 #: DynamoDB units for a client's training, a round and an execution.
 WRITES = (8, 4, 8)
 READS = (12, 8, 16)
-#: Dollars for two serverless endpoints of 3 GB for ten minutes, the signing key for a day, and a few tokens of a machine user.
-API_DOLLARS = 0.15
+#: Two serverless endpoints of 3 GB for ten minutes, the signing key for a day, and a few tokens of a machine user.
+API = prices.Price(0.15, 1, "session", "an allowance, not a list price")
 
 
 def estimate(allowed: Allowance) -> tuple[CostLine, ...]:
@@ -47,7 +47,7 @@ def estimate(allowed: Allowance) -> tuple[CostLine, ...]:
         CostLine("S3, GET requests", requests(GETS), prices.S3_GET, work),
         CostLine("DynamoDB, writes", requests(WRITES), prices.DYNAMODB_WRITE_UNIT, work),
         CostLine("DynamoDB, reads", requests(READS), prices.DYNAMODB_READ_UNIT, work),
-        CostLine("Endpoints, key and sign-in", 1, API_DOLLARS, "a prediction and a detection"),
+        CostLine("Endpoints, key and sign-in", 1, API, "an allowance for a prediction and a detection"),
     )
 
 

@@ -49,7 +49,7 @@ def test_a_device_from_its_code_to_its_revocation(
     tab_to(tab, tab.get_by_role("button", name="Suspend porch"))
     tab.keyboard.press("Enter")
     expect(row).to_contain_text("suspended")
-    expect(tab.get_by_role("button", name="Resume porch")).to_be_focused()
+    expect(tab.get_by_role("button", name="Restore porch")).to_be_focused()
     tab.keyboard.press("Enter")
     expect(row).to_contain_text("enrolled")
 

@@ -78,7 +78,7 @@ def test_promote_roll_out_and_roll_back(site: Site, see: Open, watch: Watch, two
     tab.get_by_label("Promote it anyway").check()
     tab.get_by_role("dialog").locator("[type=submit]").click()
     expect(tab.locator("#models-status")).to_have_text(f"The endpoint serves version 2. {warning}")
-    expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("served")
+    expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("live")
     expect(tab.get_by_role("rowheader", name="Version 2")).to_contain_text("poor")
     assert site.api.request("GET", f"/labels/{two_versions}").json()["version"] == 2
 
@@ -104,7 +104,7 @@ def test_a_worse_version_needs_a_tick_is_named_on_the_first_screen_and_can_be_me
     confirm(tab, f"Promote: version {bad.version}")
     for version in versions:
         expect(tab.get_by_role("dialog")).to_contain_text(f"{100 * version.metrics['accuracy']:.1f}")
-    expect(figure(tab, "endpoint")).to_contain_text(f"version {good.version}")
+    expect(figure(tab, "live")).to_contain_text(f"version {good.version}")
     tab.get_by_label(f"Replace version {good.version} all the same").check()
     tab.get_by_role("dialog").locator("[type=submit]").click()
     expect(tab.locator("#models-status")).to_contain_text(f"worse than version {good.version}", timeout=60_000)

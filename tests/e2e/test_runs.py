@@ -86,7 +86,7 @@ def test_a_private_run_from_its_estimate_to_its_report(site: Site, see: Open, pl
     plain = player.start("not-private", rounds=1, clients_per_round=2)
     page = RunsPage(see(person=site.admin).page)
     page.fill(Name="private", Rounds=2, Strategy="fedavgm", Differential_privacy="privacy", Epsilon=6)
-    page.page.get_by_label("Mask the updates").check()
+    page.page.get_by_label("Secure aggregation").check()
     expect(figure(page.estimate, "epsilon")).to_contain_text(re.compile(r"^(6|5\.9\d)per client"))
     expect(figure(page.estimate, "cost")).to_contain_text("$0.0")
     assert page.start() == "private"

@@ -98,7 +98,7 @@ def test_the_endpoint_is_changed_in_place(aws: Assembly) -> None:
 
 
 def test_the_model_comes_with_the_template_and_names_no_version(aws: Assembly) -> None:
-    """CloudFormation does not know the served version (docs/adr/0008)."""
+    """CloudFormation does not know the live version (docs/adr/0008)."""
     _, model = only(aws, "AWS::SageMaker::Model")
     container = model["PrimaryContainer"]
     assert set(container) == {"Image", "ModelDataUrl", "Environment"}

@@ -57,7 +57,7 @@ def read_settings(arguments: Sequence[str], environment: Mapping[str, str] = os.
     except ValueError as error:
         raise UsageError(str(error)) from error
     port = environment.get(PORT_VARIABLE, str(DEFAULT_PORT))
-    if not port.isdigit() or not 0 < int(port) < 2**16:
+    if not port.isdecimal() or not 0 < int(port) < 2**16:
         raise UsageError(f"{PORT_VARIABLE} is {port!r}: expected a port number")
     memory = environment.get(MEMORY_VARIABLE, str(DEFAULT_LOADED_MB))
     if not memory.isdecimal():

@@ -65,17 +65,17 @@ test.each([
 test.each<[Partial<Rollout>, string[], string]>([
   [
     {},
-    ["served", "rolled out", "rolled out"],
+    ["live", "rolled out", "rolled out"],
     "version 3: offered to 10\u00a0% of the devices (20 at the roll-out), and the others get version 2",
   ],
   [
     { percent: 100 },
-    ["served", "", "rolled out"],
+    ["live", "", "rolled out"],
     "version 3: offered to 100\u00a0% of the devices (20 at the roll-out)",
   ],
   [
     { percent: 100, state: "HALTED" },
-    ["served", "rolled out", ""],
+    ["live", "rolled out", ""],
     "version 2: version 3 was halted after it failed on 1 device",
   ],
 ])("says which versions are in use: %j", (changed, uses, devices) => {

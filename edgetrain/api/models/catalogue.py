@@ -72,7 +72,7 @@ class Catalogue:
         return with_onnx(self.manifest(task, version), self._stored)
 
     def interface(self, task: str, version: int) -> ModelInterface:
-        """Return what a served version takes and answers. Raises as `description` does."""
+        """Return what a live version takes and answers. Raises as `description` does."""
         return served_interface(self.description(task, version), version, self._stored)
 
     def attached_min_score(self, task: str, version: int) -> float | None:

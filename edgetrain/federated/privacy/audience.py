@@ -6,7 +6,7 @@ from edgetrain.federated.privacy.conditions import describe_example_epsilon, lis
 
 
 def describe_api_audience(manifest: Manifest) -> str | None:
-    """Return who can query a promoted version and with which epsilon, if it comes from sites or from a private run."""
+    """Return who can query a live version and with which epsilon, if it comes from sites or from a private run."""
     is_detector = manifest.trainer_min_score is not None or any(
         file.name == keys.DETECTOR_FILE for file in manifest.files
     )

@@ -37,7 +37,7 @@ def assess_answers(
     """Return the assessment for test examples with these labels and logits or numbers. `counted` says which labels are not padding."""
     known, kept = assess_metrics(spec, metrics, len(labels)), slice(None) if counted is None else counted
     labels, answers = labels[kept], answers[kept]
-    is_one_row_each = counted is None and not spec.steps and answers.ndim == len(("examples", "labels"))
+    is_one_row_each = counted is None and not spec.steps and answers.ndim == 2  # examples, labels
     if spec.kind == "regression":
         width = answers.shape[-1]
         truth, predicted = (one.reshape(-1, width).astype(np.float64) for one in (labels, answers))

@@ -117,7 +117,7 @@ def recipe_of(spec: TaskSpec, metric: str) -> tuple[Part, Formula]:
     if metric in spec.evaluated:  # a value, without answers to count
         return _mean_part(metric), _mean
     name, width = SHORT_METRICS.get(metric, metric), len(spec.labels)
-    first = int(spec.kind == "classification" and width == len(("no", "yes")))  # see `Answers.counted`
+    first = int(spec.kind == "classification" and width == 2)  # see `Answers.counted`
     foreground = slice(int(spec.kind == "classification"), None)  # see `Answers.foreground`
     by_label = Part("labels", lambda sample, _: sample.classes.counts, 3 * width)
     pooled = Part("pooled labels", _count_pooled, 4)

@@ -54,7 +54,7 @@ def _pairs(returned: Any) -> Iterator[tuple[Any, Any]]:
     is_list = isinstance(returned, list) and all(isinstance(batch, tuple) for batch in returned)
     count = 0
     for batch in returned if is_list or isinstance(returned, Iterator) else [returned]:
-        if not isinstance(batch, tuple | list) or len(batch) != len(("answers", "labels")):
+        if not isinstance(batch, tuple | list) or len(batch) != 2:  # answers, labels
             raise Misused(
                 f"predict returns {type(batch).__name__}: expected (answers, labels), or `yield answers, labels` for each batch"
             )
@@ -99,7 +99,7 @@ def _rows(spec: TaskSpec, given_answers: Any, given_labels: Any) -> Rows:
             raise Misused(f"{shapes}: expected both in one shape, whose last axis has the file's {width} `labels`")
         answers, labels = answers.reshape(-1, width), labels.reshape(-1, width)
     else:
-        is_single = found == wanted and (width == len(("no", "yes")) or answers.dtype.kind != "f")
+        is_single = found == wanted and (width == 2 or answers.dtype.kind != "f")  # no, yes
         if not is_single and found != (*wanted, width):
             is_moved = sorted(found) == sorted((*wanted, width))
             remedy = ": in PyTorch, answers.movedim(1, -1)" if is_moved else ""

@@ -241,7 +241,7 @@ def _parts_of(returned: Any, advice: str) -> tuple[Any, float | None, int]:
     """Return the weights, the loss and the steps (0: unknown) of what `train` has returned."""
     if not isinstance(returned, tuple):
         return returned, None, 0
-    report = returned[1] if len(returned) == len(("weights", "report")) else None
+    report = returned[1] if len(returned) == 2 else None  # weights, report
     if not isinstance(report, Mapping):
         raise Misused('train returns another tuple: expected weights, or weights, {"loss": ..., "steps": ...}')
     loss, steps = _number("train", "loss", report["loss"]) if "loss" in report else None, report.get("steps")

@@ -28,7 +28,7 @@ class ModelVersion(Document):
     privacy: tuple[PrivacyCondition, ...] = Field(
         default=(), description="For a version of a private run: what its epsilon has to cover, and whether it does."
     )
-    is_live: bool = Field(default=False, description="True if it is the task's promoted version.")
+    is_live: bool = Field(default=False, description="True if it is the task's live version.")
     verdict: Verdict | None = Field(default=None, description="How good the model is.")
 
     @classmethod

@@ -111,7 +111,7 @@ def _by_class(answer: Array, output: str, spec: TaskSpec) -> tuple[Array, bool]:
             raise ProgramInvalid(f"{shown}: expected {wanted}, one for each of the labels")
         return answer.ravel(), False
     # One number is enough for two classes.
-    counts = (1, 2) if count == len(("no", "yes")) else (count,)
+    counts = (1, 2) if count == 2 else (count,)  # no, yes
     ways = [(answer, False)]
     if answer.ndim > 1 and not output.endswith(CLASSES_LAST):
         ways.append((np.moveaxis(answer, 0, -1), True))

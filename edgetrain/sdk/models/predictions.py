@@ -74,7 +74,7 @@ class Predictions:
             for place, found in zip(places, self.objects, strict=True):
                 rows.writerows([[*place, labels[one.label], *one.row()[1:]] for one in found] or [[*place, *[""] * 6]])
             return
-        has_steps = self.values.ndim > len(("rows", "labels"))
+        has_steps = self.values.ndim > 2  # rows, labels
         has_class = has_steps or self.classes is not None
         rows.writerow([*first, *["step"] * has_steps, *["prediction"] * has_class, *labels])
         for place, steps in zip(places, self.values.reshape(len(places), -1, len(labels)).tolist(), strict=True):

@@ -13,7 +13,7 @@ Progress = Callable[[str], None]
 
 @dataclass(frozen=True)
 class Promoted:
-    """The promoted version and the previous one (None for the first promotion)."""
+    """The live version and the previous one (None for the first promotion)."""
 
     version: int
     previous: int | None

@@ -58,7 +58,7 @@ class _Failure(BaseModel):
 
 @dataclass(frozen=True)
 class EndpointReply:
-    """The container's JSON, unparsed, and the served version, if the endpoint named it."""
+    """The container's JSON, unparsed, and the live version, if the endpoint named it."""
 
     body: bytes
     version: str | None
@@ -66,7 +66,7 @@ class EndpointReply:
 
 @dataclass(frozen=True)
 class EndpointAnswer:
-    """Rows [class, score, xmin, ymin, xmax, ymax], best first, and the served version, if the endpoint named it."""
+    """Rows [class, score, xmin, ymin, xmax, ymax], best first, and the live version, if the endpoint named it."""
 
     rows: list[list[int | float]]
     version: str | None
@@ -125,7 +125,7 @@ class SageMakerEndpoints:
         max_detections: int | None = None,
         notation: Mapping[str, str] | None = None,
     ) -> EndpointReply:
-        """Return the predictions of a task's promoted version. Neither the input nor the answer is parsed.
+        """Return the predictions of a task's live version. Neither the input nor the answer is parsed.
 
         `notation` has the attributes that say how rows are written.
 

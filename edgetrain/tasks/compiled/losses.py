@@ -114,7 +114,7 @@ def _kind(names: list[str], outputs: Outputs, ending: str | None) -> Kind:
             'the model is compiled with a loss of your own, which does not show what the labels are: expected kind = "classification" or '
             'kind = "regression" as well'
         )
-    return "classification" if kind == "multilabel" and size <= len(("no", "yes")) else kind
+    return "classification" if kind == "multilabel" and size <= 2 else kind  # no, yes
 
 
 def _takes_numbers(loss: Any, outputs: Outputs) -> bool:

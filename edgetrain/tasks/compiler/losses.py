@@ -153,7 +153,7 @@ def _own(task: Task, name: str) -> Any:
     needed = [
         parameter for parameter in inspect.signature(member).parameters.values() if parameter.default is parameter.empty
     ]
-    return getattr(task, name) if len(needed) > len(("labels", "answers")) else member
+    return getattr(task, name) if len(needed) > 2 else member  # labels, answers
 
 
 def keras_loss_of(model: Any, spec: TaskSpec) -> KerasLoss:

@@ -75,7 +75,7 @@ class ShortTask(Task):
                 f"task {self.name} has no data of its own: import some with `--csv DIR` or `--npz DIR`, one file per client"
             )
         loaded = load()
-        if not isinstance(loaded, tuple) or len(loaded) != len(("x", "y")):
+        if not isinstance(loaded, tuple) or len(loaded) != 2:  # x, y
             return loaded  # type: ignore[no-any-return]
         if isinstance(loaded[0], tuple):
             return Examples(*loaded[0], *loaded[1])

@@ -56,6 +56,7 @@ def test_a_trained_version_answers_through_the_api(deployment, api, cloud, recor
     seven = json.loads((ROOT / "examples/seven.json").read_text())
     reply = post(api, f"/predictions?task={TASK}", json.dumps(seven).encode(), "application/json")
     assert (reply.json()["predictions"][0]["label"], reply.headers["X-Model-Version"]) == ("7", str(version))
+    assert api.request("GET", f"/models/{TASK}/{version}/download").status_code == 200
     runtime = cloud.connection.client("sagemaker-runtime")
     try:
         named = runtime.invoke_endpoint(

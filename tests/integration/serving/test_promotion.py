@@ -1,4 +1,4 @@
-"""The served version after promotions, rollbacks and deployments."""
+"""The live version after promotions, rollbacks and deployments."""
 
 import pytest
 

@@ -41,6 +41,7 @@ def test_every_code_of_a_callers_mistake_is_in_the_table() -> None:
     expected = {code for code, meaning in CODES.items() if meaning.status < 500}
     made_by_two = {"already_reviewed", "run_input_differs"}  # test_feedback.py, test_runs.py
     devices = {"enrolment_refused", "not_rolled_out", "token_for_reading", "token_used"}  # test_devices.py
+    devices |= {"version_closed"}  # test_downloads.py
     devices |= {"upgrade_needed"}  # tests/unit/device/test_inputs.py
     rounds = {code_of_update(update.__name__) for update in UPDATES} | {  # test_contributions.py
         *("client_set_aside", "too_many_browsers", "ticket_unknown", "ticket_of_another", "ticket_used"),

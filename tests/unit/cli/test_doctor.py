@@ -412,7 +412,9 @@ def test_without_the_functions_python_there_is_no_bytecode(monkeypatch) -> None:
 def test_endpoints_of_others_count_against_the_quotas(own, wanted, remedies) -> None:
     outputs = [{"OutputKey": f"{name}Endpoint", "OutputValue": name} for name in own]
     connection = fake_account(
-        cloudformation__describe_stacks={"Stacks": [{"StackStatus": "UPDATE_COMPLETE", "Outputs": outputs}]},
+        cloudformation__describe_stacks={
+            "Stacks": [{"StackName": "Any", "StackStatus": "UPDATE_COMPLETE", "Outputs": outputs}]
+        },
         sagemaker__list_endpoints={"Endpoints": [{"EndpointName": name} for name in "abcd"]},
         sagemaker__describe_endpoint=lambda **asked: {
             "ProductionVariants": [

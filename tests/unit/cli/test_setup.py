@@ -42,6 +42,9 @@ def sign_in(pools, monkeypatch):
 def only_federated(federation, monkeypatch):
     monkeypatch.setattr(setup, "connect", lambda _connection: federation)
     monkeypatch.setattr(upgrading, "read_outputs", lambda _connection: {})
+    monkeypatch.setattr(
+        setup, "read_stacks", lambda _connection: ({"EdgetrainStorage": "", "EdgetrainObservability": ""}, {})
+    )
     return federation
 
 
@@ -52,6 +55,9 @@ def deployed(federation, monkeypatch):
     for module in (setup, edgetrain.sdk.cloud.federation):
         monkeypatch.setattr(module, "connect", lambda _connection: made)
     monkeypatch.setattr(upgrading, "read_outputs", lambda _connection: {})
+    monkeypatch.setattr(
+        setup, "read_stacks", lambda _connection: ({"EdgetrainStorage": "", "EdgetrainObservability": ""}, {})
+    )
     monkeypatch.setattr(setup, "publish_site", lambda _connection, _say: SimpleNamespace(url=WEB))
     return made
 
@@ -146,3 +152,8 @@ def test_the_link_opens_the_region_of_the_state_machine():
     arn = "arn:aws:states:eu-north-1:123456789012:stateMachine:FederatedTraining"
     page = "https://eu-north-1.console.aws.amazon.com/states/home?region=eu-north-1#/statemachines/view/"
     assert setup.console_url(arn) == page + arn
+
+
+def test_a_part_that_is_not_deployed_is_named_with_its_command(edgetrain_, only_federated):
+    assert run(edgetrain_).not_deployed == {"central training": "npx cdk deploy EdgetrainCentral"}
+    assert "To add central training, run `edgetrain up`." in edgetrain_("setup").stderr

@@ -48,7 +48,7 @@ def test_the_estimate_grows_with_the_allowance():
     assert total(one) - total(none) == pytest.approx(
         gb_seconds * 0.0000166667 + 0.2e-6 + 3 * 0.025e-3 + 2 * 0.005e-3 + 20 * 0.0004e-3 + 8 * 0.625e-6 + 12 * 0.125e-6
     )
-    assert {line.price for line in one} < {
+    assert {line.price for line in one[:-1]} < {
         member for member in vars(prices).values() if isinstance(member, prices.Price)
     }
 
@@ -87,7 +87,7 @@ def made(monkeypatch):
     for name in (SITE_PROFILE_VARIABLE, SITE_REGION_VARIABLE):  # which `main` sets
         monkeypatch.setenv(name, "")
     monkeypatch.setattr(program, "account", Account)
-    monkeypatch.setattr(program, "_where", lambda _connection: "eu-west-1")
+    monkeypatch.setattr(program, "_where", lambda _connection, **_: "eu-west-1")
     monkeypatch.setattr(program, "_session", lambda *_: made.append("everything") or 0)
     return made
 

@@ -15,7 +15,7 @@ BOTH = ["Test01234567", "Tarm01234567"]
 
 
 def raising(error):
-    def deploy(*_):
+    def deploy(*_, **__):
         raise error
 
     return deploy
@@ -30,7 +30,7 @@ def session(monkeypatch):
     for name in (TARGET_VARIABLE, PREFIX_VARIABLE, "EDGETRAIN_CLOUD"):
         monkeypatch.setenv(name, "")
 
-    def play(deploy=lambda *_: None, tests=lambda *_, **__: pytest.ExitCode.OK, left=(), endpoint=None):
+    def play(deploy=lambda *_, **__: None, tests=lambda *_, **__: pytest.ExitCode.OK, left=(), endpoint=None):
         removed, written = [], []
         monkeypatch.setattr(program, "deploy", deploy)
         monkeypatch.setattr(program.pytest, "main", tests)
@@ -102,5 +102,5 @@ def test_an_account_gets_a_deployment_for_each_architecture(monkeypatch):
     monkeypatch.setattr(
         stacks.subprocess, "run", lambda command, env, **_: commands.append((env[PREFIX_VARIABLE], command[-1]))
     )
-    stacks.deploy(Connection(), "Test01234567")
+    stacks.deploy(Connection(), "Test01234567", with_site=False, with_endpoints=True)
     assert commands == [("Test01234567", "architecture=x86_64"), ("Tarm01234567", "architecture=arm64")]

@@ -37,7 +37,7 @@ export async function showOverview(screen: Screen): Promise<void> {
       listCard(
         "Live",
         catalogue.models.flatMap((model) => describeUses(model, live)),
-        "No version is served or rolled out.",
+        "No version is live or rolled out.",
       ),
     );
   } catch (error) {
@@ -64,7 +64,7 @@ export function findProblems(
             [
               linkToVersion(task, version.version),
               `${task} version ${version.version}`,
-              `It is served. ${version.verdict.warning}`,
+              `It is live. ${version.verdict.warning}`,
             ],
           ]
         : [],
@@ -77,7 +77,7 @@ function describeUses({ task, endpoint, rollout }: Model, live: ReadonlyMap<stri
   const [main] = version ? metricsOf(version) : [];
   const uses = [
     typeof endpoint?.version === "number" &&
-      `Version ${endpoint.version} is served${main ? ` (${main.join(" ")})` : ""}.`,
+      `Version ${endpoint.version} is live${main ? ` (${main.join(" ")})` : ""}.`,
     rollout?.state === "ROLLING" && `Version ${rollout.version} is ${rolloutWords(rollout)}.`,
   ].filter(Boolean);
   return uses.length === 0 ? [] : [[linkTo("models", task), task, uses.join(" ")]];

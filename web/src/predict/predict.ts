@@ -33,7 +33,7 @@ export async function showPredict(screen: Screen, name: string | null): Promise<
   const chosen = name ?? tasks[0]?.task;
   if (chosen === undefined) {
     screen.show(
-      hint("No model is served yet. An operator serves one with ", code("edgetrain models promote TASK"), "."),
+      hint("No version is live yet. An operator promotes one with ", code("edgetrain models promote TASK"), "."),
     );
     return;
   }

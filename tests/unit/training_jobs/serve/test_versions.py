@@ -1,4 +1,4 @@
-"""Select the served version: the promoted one, the first one, or none, but never an older one without notice."""
+"""Select the live version: the promoted one, the first one, or none, but never an older one without notice."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from training_jobs.serve.versions import Registry, Version
 
 
 def find_model(task, store, first):
-    """Return the served version's number and files."""
+    """Return the live version's number and files."""
     registry = Registry(store, task, first)
     if (version := registry.served(task)) is None:
         return None

@@ -14,7 +14,7 @@ export function showDevices(screen: Screen): Promise<void> {
   const devices = new Devices(screen.api);
   return new Roster<Device>(screen, devices, {
     noun: "device",
-    about: "Machines that run a published detector, or train on their own data.",
+    about: "Machines that run a rolled-out model, or train on their own data.",
     columns: [
       {
         title: "Model",

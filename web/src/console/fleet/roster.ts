@@ -30,7 +30,7 @@ export interface Kind<M extends Member> {
   readonly add: readonly [text: string, work: () => Promise<void>];
 }
 
-const BUTTONS: Readonly<Record<Change, string>> = { suspend: "Suspend", resume: "Resume", revoke: "Revoke" };
+const BUTTONS: Readonly<Record<Change, string>> = { suspend: "Suspend", resume: "Restore", revoke: "Revoke" };
 
 export class Roster<M extends Member> {
   readonly #pager: Pager<M>;

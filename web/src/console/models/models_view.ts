@@ -104,7 +104,7 @@ class ModelView {
     const has = (file: string) => row.files.some(({ name }) => name === file);
     // If a trainer's version has no model.onnx yet, the API's refusal says how it gets one.
     const isUsable = has("model.tflite") || has("trainer.tar.gz");
-    const mayPromote = screen.rights.operates && isUsable && !row.uses.includes("served");
+    const mayPromote = screen.rights.operates && isUsable && !row.uses.includes("live");
     return make(
       "div",
       {},

@@ -11,7 +11,7 @@ export function modelFigures({ newest, versions, endpoint, rollout }: Model): re
   const all: Figure[] = [["newest", versionWords(newest), `of ${counted(versions, "version")}`]];
   if (endpoint !== null) {
     const { version } = endpoint;
-    all.push(["endpoint", versionWords(version), version === null ? "nothing is promoted" : "answers requests"]);
+    all.push(["live", versionWords(version), version === null ? "nothing is promoted" : "answers requests"]);
   }
   if (rollout !== null) {
     all.push([
@@ -67,7 +67,7 @@ export function usesOf({ endpoint, rollout }: Model, version: number): readonly 
   const onDevices =
     (rolling && rollout.version === version) ||
     (rollout?.previous_version === version && (!rolling || rollout.percent < 100));
-  return [...(endpoint?.version === version ? ["served"] : []), ...(onDevices ? ["rolled out"] : [])];
+  return [...(endpoint?.version === version ? ["live"] : []), ...(onDevices ? ["rolled out"] : [])];
 }
 
 /** Return the name and value of each metric, the main one first. */
